@@ -3,8 +3,8 @@
 //   case NAME
 //   file PATH, program PATH           followed by its text and a line with a dot
 //   env NAME=VALUE
-//   import [profile=P] [once=S] [name=N] [spread] [host=H [port=N]] FILE...
-//   job, notes, error                 the expected output, ending with a dot
+//   import [profile=P] [once=S] [name=N] [spread] [host=H [port=N] [separate] [volume=S:PATH]]
+//   FILE... job, notes, error                 the expected output, ending with a dot
 //
 // Every generated job is also parsed and validated. NL_REWRITE=1 updates the expected output;
 // review the diff afterwards. NL_TESTDATA selects another directory.
@@ -180,6 +180,12 @@ private:
                 request.name = value;
             } else if (word == "spread") {
                 request.spread = true;
+            } else if (word == "separate") {
+                request.deploy->separates_services = true;
+            } else if (word.starts_with("volume=")) {
+                request.deploy->image_volumes[value.substr(0, value.find(':'))].insert(
+                    value.substr(value.find(':') + 1)
+                );
             } else if (word.starts_with("host=")) {
                 request.deploy = {{value}, "", std::nullopt, "/", {80, 443}};
             } else if (word.starts_with("port=")) {

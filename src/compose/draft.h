@@ -50,12 +50,18 @@ struct Draft {
     std::optional<std::vector<Build>> builds{};
     /// The named volumes that become host volumes, by their key in the compose file.
     std::map<std::string, CreatedVolume> volumes{};
-    /// See Request::spread.
+    /// True if each service gets its own group.
     bool spread{};
+    /// See Request::spread, which also selects Swarm's restarts and closes the ports of databases.
+    bool is_swarm{};
     /// Null unless the import is for `deploy`.
     const Deployment* deployment{};
     /// The job variables for the images that hold the first files of volumes.
     std::set<std::string> file_variables{};
+    /// The services that run to completion.
+    std::set<const Node*> finite_services{};
+    std::vector<NodePath> node_paths{};
+    std::vector<std::string> missing_paths{};
 
     template <class... Args>
     void note(const Node& node, fmt::format_string<Args...> format, Args&&... args) {

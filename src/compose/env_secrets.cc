@@ -59,22 +59,43 @@ Result<std::string> add_env_item(
     return item;
 }
 
+/// Passes on the items that `var set` has added.
+constexpr const char* kAddedItemsTemplate =
+    R"({{ if ._imported }}{{ $imported := ._imported.Value }}{{ range $name, $value := . -}}
+{{ if not (sprig_contains (printf " %s=" $name) $imported) }}{{ $name }}={{ $value | toJSON }}
+{{ end }}{{ end }}{{ end }})";
+
+enum class ItemUse : unsigned char { Environment, Arguments };
+
 Result<void> add_env_template(
-    Draft& draft, const Node& service, const EnvPairs& pairs, std::string_view file, HclBody& task
+    Draft& draft, const Node& service, const EnvPairs& pairs, ItemUse use, HclBody& task
 ) {
     if (pairs.empty()) {
         return {};
     }
     std::string data =
         fmt::format("{{{{ with nomadVar \"nomad/jobs/{}\" }}}}\n", draft.project.name);
+    // `var unset` removes a variable from the environment, but a command needs its argument.
+    const bool is_required = use == ItemUse::Arguments;
     for (const auto& [name, value] : pairs) {
         NL_TRY(const std::string item, add_env_item(draft, service, name, value));
-        data += fmt::format("{}={{{{ .{}.Value | toJSON }}}}\n", name, item);
+        data +=
+            is_required
+                ? fmt::format("{}={{{{ .{}.Value | toJSON }}}}\n", name, item)
+                : fmt::format(
+                      "{{{{ with .{} }}}}{}={{{{ .Value | toJSON }}}}{{{{ end }}}}\n", item, name
+                  );
+    }
+    if (!is_required && service.find("env_file") != nullptr) {
+        data += kAddedItemsTemplate;
     }
     HclBody& block = task.block("template");
-    block.set_text("destination", file);
+    block.set_text("destination", is_required ? "secrets/arguments.env" : "secrets/compose.env");
     block.set("env", "true");
-    block.set("error_on_missing_key", "true");
+    if (is_required) {
+        block.set("error_on_missing_key", "true");
+    }
+    set_change_mode(draft, service, block);
     block.set("data", hcl_raw_text(data + "{{ end }}\n"));
     return {};
 }
@@ -91,10 +112,8 @@ public:
     }
 
     bool contains(const std::string& name, const std::string& value) const {
-        return !written_.contains({name, value}) ||
-               std::ranges::any_of(project_.substitutions, [&](const auto& used) {
-                   return value.contains(used.second);
-               });
+        return !written_.contains({name, value}) || project_.interpolated_texts.contains(value) ||
+               project_.interpolated_texts.contains(name + "=" + value);
     }
 
 private:
@@ -114,6 +133,12 @@ void note_copied_secret(Draft& draft, const Node& service, const std::string& na
 }
 
 }  // namespace
+
+void set_change_mode(const Draft& draft, const Node& service, HclBody& block) {
+    if (draft.deployment != nullptr && !draft.finite_services.contains(&service)) {
+        block.set_text("change_mode", "rollout");
+    }
+}
 
 bool looks_secret(std::string_view name, std::string_view value) {
     const std::string upper = upper_case(name);
@@ -157,7 +182,7 @@ Result<EnvPairs> move_env_to_variable(
         }
         (moves ? moved : plain).push_back(std::move(pair));
     }
-    NL_TRY_VOID(add_env_template(draft, service, moved, "secrets/compose.env", task));
+    NL_TRY_VOID(add_env_template(draft, service, moved, ItemUse::Environment, task));
     return plain;
 }
 
@@ -180,7 +205,7 @@ Result<void> move_arguments_to_variable(Draft& draft, const Node& service, HclBo
             ++noted;
         }
     }
-    return add_env_template(draft, service, moved, "secrets/arguments.env", task);
+    return add_env_template(draft, service, moved, ItemUse::Arguments, task);
 }
 
 }  // namespace nl::compose

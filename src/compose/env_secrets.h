@@ -16,6 +16,13 @@ namespace nl::compose {
 struct Draft;
 using EnvPairs = std::vector<std::pair<std::string, std::string>>;
 
+/// The item of the job's variable that records what `deploy` has imported, as " NAME=HASH" for
+/// each item. A service with an env_file also gets all items that are not listed there.
+inline constexpr const char* kImportedItems = "_imported";
+
+/// Makes a template of the job's variable restart a long-running service with a health check.
+void set_change_mode(const Draft& draft, const Node& service, HclBody& block);
+
 /// Returns true if the name suggests a credential, or the value is a URL with a password.
 bool looks_secret(std::string_view name, std::string_view value);
 

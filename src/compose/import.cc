@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <set>
+#include <span>
 
 namespace nl::compose {
 namespace {
@@ -20,14 +21,19 @@ namespace {
 /// An allocation's default disk size, and the space to reserve in addition to logs, in MB.
 constexpr std::int64_t kDefaultDisk = 300;
 constexpr std::int64_t kDiskHeadroom = 200;
+/// Many programs crash a few seconds after their start, when they first use a setting or database.
+constexpr std::string_view kServiceMinHealthyTime = "7s";
 
-void add_ports(const Draft& draft, HclBody& group) {
+void add_ports(const Draft& draft, const std::string& hostname, HclBody& group) {
     if (draft.ports.empty() && !draft.spread) {
         return;
     }
     HclBody& network = group.block("network");
     if (draft.spread) {
         network.set_text("mode", "bridge");
+    }
+    if (!hostname.empty()) {
+        network.set_text("hostname", hostname);
     }
     for (const PublishedPort& port : draft.ports) {
         HclBody& block = network.block("port", {port.label});
@@ -62,13 +68,13 @@ void add_policies(const Draft& draft, bool ends, bool may_overlap, HclBody& grou
         update.set_text("progress_deadline", "20m");
         if (draft.builds) {
             // Two versions can share neither a fixed port nor a database's files.
-            set_replacement(
-                update,
+            const bool overlaps =
                 may_overlap && !draft.needs.volumes && draft.volumes.empty() &&
-                    std::ranges::all_of(
-                        draft.ports, [](const auto& port) { return port.host == 0; }
-                    )
-            );
+                std::ranges::all_of(draft.ports, [](const auto& port) { return port.host == 0; });
+            set_replacement(update, overlaps, kServiceMinHealthyTime);
+            if (overlaps) {
+                add_spare_instances(group);
+            }
         }
     }
     const std::int64_t disk = draft.log_megabytes + kDiskHeadroom;
@@ -110,14 +116,17 @@ Result<HclBody> web_service(Draft& draft, const Deployment& wanted) {
                                                ? wanted.hosts
                                                : std::vector{name + "." + wanted.domain};
     if (!hosts.empty()) {
-        port->host = 0;
+        const std::int64_t former = std::exchange(port->host, 0);
         port->loopback = false;
         draft.notes.add(
             {},
-            "Publishing port {} of the service {} as {}.",
+            "Publishing port {} of the service {} as {}{}.",
             port->inside,
             port->service,
-            hosts.front()
+            hosts.front(),
+            former == 0 || std::ranges::count(wanted.balancer_ports, former) > 0
+                ? ""
+                : fmt::format(", instead of on the node's port {}", former)
         );
         free_balancer_ports(draft, wanted);
     }
@@ -173,7 +182,8 @@ void note_needs(Draft& draft) {
     );
 }
 
-void add_constraints(const DockerRequirements& needs, HclBody& group) {
+void add_constraints(const Draft& draft, HclBody& group) {
+    const DockerRequirements& needs = draft.needs;
     const auto add = [&](const char* what) {
         HclBody& constraint = group.block("constraint");
         // Not escaped, because this reference must be interpolated.
@@ -185,6 +195,13 @@ void add_constraints(const DockerRequirements& needs, HclBody& group) {
     }
     if (needs.privileged) {
         add("privileged");
+    }
+    if (needs.volumes && draft.deployment != nullptr && !draft.deployment->node.empty()) {
+        HclBody& constraint = group.block("constraint");
+        constraint.set(
+            "attribute", "\"${node.unique.name}\" # the node that has the mounted paths"
+        );
+        constraint.set_text("value", draft.deployment->node);
     }
 }
 
@@ -219,6 +236,7 @@ Result<void> check_names(const Draft& draft) {
 /// The task of a service that gets a group of its own, and the parts of the draft that it added.
 struct SeparateService {
     const Step* step{};
+    bool restarts{};
     HclBody task;
     DockerRequirements needs;
     std::map<std::string, CreatedVolume> volumes;
@@ -235,6 +253,7 @@ Result<std::vector<SeparateService>> separate_services(
     for (const Step& step : steps) {
         SeparateService& one = out.emplace_back();
         NL_TRY(const Step alone, separate_step(draft, step));
+        draft.restarts = one.restarts = alone.restarts;
         NL_TRY_VOID(add_service(draft, alone, true, one.task));
         one.step = &step;
         one.needs = std::exchange(draft.needs, {});
@@ -250,15 +269,17 @@ Result<std::vector<SeparateService>> separate_services(
     return out;
 }
 
-/// Adds the draft's ports, policies and volumes to a group.
-void fill_group(const Draft& draft, bool ends, HclBody web, HclBody tasks, HclBody& group) {
-    // A separate service other than the web server may be a cache or a queue, and callers must not
-    // be split between two of those.
-    const bool may_overlap = !draft.spread || !web.empty();
-    add_constraints(draft.needs, group);
-    add_ports(draft, group);
+/// Adds the draft's ports, policies and volumes to the group that runs `steps`.
+void fill_group(
+    const Draft& draft, std::span<const Step> steps, HclBody web, HclBody tasks, HclBody& group
+) {
+    // Any service but the web server may be a worker, a scheduler or a queue, which must not run
+    // twice.
+    const bool may_overlap = !web.empty() && std::ranges::count(steps, false, &Step::ends) == 1;
+    add_constraints(draft, group);
+    add_ports(draft, draft.spread ? steps.front().service->text_at("hostname") : "", group);
     group.append(std::move(web));
-    add_policies(draft, ends, may_overlap, group);
+    add_policies(draft, std::ranges::all_of(steps, &Step::ends), may_overlap, group);
     for (const auto& [label, volume] : draft.volumes) {
         add_created_volume(group, label, volume);
     }
@@ -269,7 +290,6 @@ void fill_group(const Draft& draft, bool ends, HclBody web, HclBody tasks, HclBo
 Result<void> add_separate_groups(
     Draft& draft, const std::vector<Step>& steps, const Deployment* web, HclBody& job
 ) {
-    draft.restarts = true;
     NL_TRY(std::vector<SeparateService> services, separate_services(draft, steps));
     note_ignored_keys(draft, steps);
     note_needs(draft);
@@ -282,7 +302,6 @@ Result<void> add_separate_groups(
     for (const PublishedPort& port : draft.ports) {
         ports[port.service].push_back(port);
     }
-    std::map<std::string, std::string> volume_users;
     for (SeparateService& one : services) {
         const Step& step = *one.step;
         const std::string& name = step.service->name;
@@ -290,7 +309,8 @@ Result<void> add_separate_groups(
         draft.needs = one.needs;
         draft.volumes = one.volumes;
         draft.log_megabytes = one.log_megabytes;
-        NL_TRY_VOID(check_separate_resources(draft, step, volume_users));
+        draft.restarts = one.restarts;
+        note_static_ports(draft, step);
         HclBody& group = job.block("group", {name});
         group.set("count", std::to_string(step.replicas));
         if (step.ends) {
@@ -299,7 +319,7 @@ Result<void> add_separate_groups(
         if (!step.after.empty()) {
             group.set("after", step.after);
         }
-        fill_group(draft, step.ends, std::move(web_services[name]), std::move(one.task), group);
+        fill_group(draft, {&step, 1}, std::move(web_services[name]), std::move(one.task), group);
     }
     return {};
 }
@@ -318,11 +338,7 @@ Result<void> add_shared_group(
     note_needs(draft);
     NL_TRY(HclBody service, web != nullptr ? web_service(draft, *web) : HclBody());
     fill_group(
-        draft,
-        std::ranges::all_of(steps, &Step::ends),
-        std::move(service),
-        std::move(tasks),
-        job.block("group", {draft.project.name})
+        draft, steps, std::move(service), std::move(tasks), job.block("group", {draft.project.name})
     );
     return {};
 }
@@ -342,7 +358,8 @@ Result<Import> import_project(const Request& request, const World& world) {
         .log_megabytes = 0,
         .secrets = {},
         .builds = request.deploy ? std::optional(std::vector<Build>()) : std::nullopt,
-        .spread = request.spread,
+        .spread = request.spread || (request.deploy && request.deploy->separates_services),
+        .is_swarm = request.spread,
         .deployment = request.deploy ? &*request.deploy : nullptr
     };
     NL_TRY_VOID(check_names(draft));
@@ -361,6 +378,11 @@ Result<Import> import_project(const Request& request, const World& world) {
         );
     }
     const bool ends = std::ranges::all_of(steps, &Step::ends);
+    for (const Step& step : steps) {
+        if (step.ends) {
+            draft.finite_services.insert(step.service);
+        }
+    }
     HclBody file;
     file.comment(fmt::format("Generated from {}.", project.sources.front().name));
     HclBody& job = file.block("job", {project.name});
@@ -369,11 +391,13 @@ Result<Import> import_project(const Request& request, const World& world) {
     }
     const Deployment* web = request.deploy && !ends ? &*request.deploy : nullptr;
     NL_TRY_VOID(
-        request.spread ? add_separate_groups(draft, steps, web, job)
-                       : add_shared_group(draft, steps, web, job)
+        draft.spread ? add_separate_groups(draft, steps, web, job)
+                     : add_shared_group(draft, steps, web, job)
     );
 
     Import out{project.name, "", notes.lines(project.sources), draft.secrets};
+    out.node_paths = draft.node_paths;
+    out.missing_paths = draft.missing_paths;
     const std::string head = request.deploy ? describe_builds(draft, steps, out) : "";
     NL_TRY(out.job, formatted_job_file(head + file.str(), project.sources.front().name));
     return out;

@@ -20,7 +20,7 @@ struct Secret {
     /// The secret's value if it comes from the caller's environment; nullopt if it has another
     /// source.
     std::optional<std::string> value;
-    /// True for an environment variable, whose stored value `deploy` never replaces.
+    /// True for an environment variable, as opposed to an entry of `secrets`.
     bool is_environment{};
 };
 
@@ -39,6 +39,14 @@ struct Build {
     std::vector<std::string> flags{};
 };
 
+/// A path that the job mounts from its node.
+struct NodePath {
+    std::string path;
+    /// The same path in the working directory; empty if it is not given relative to the project.
+    std::string local;
+    bool is_writable{};
+};
+
 struct Import {
     /// The job's name.
     std::string name;
@@ -52,6 +60,9 @@ struct Import {
     /// with Request::deploy.
     std::vector<Build> builds{};
     std::vector<std::string> services{};
+    std::vector<NodePath> node_paths{};
+    /// The mounted paths of the project that do not exist.
+    std::vector<std::string> missing_paths{};
 };
 
 /// Converts a compose project to a job. Errors: NotFound, or InvalidArgument (`file:line: ...`) for

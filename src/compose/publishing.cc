@@ -52,13 +52,18 @@ void add_web_service(
     }
 }
 
-void set_replacement(HclBody& update, bool overlaps) {
+void set_replacement(HclBody& update, bool overlaps, std::string_view min_healthy_time) {
     if (overlaps) {
         update.set("canary", "1 # the new version must be healthy before the old one stops");
         update.set("auto_promote", "true");
     }
     update.set("auto_revert", "true");
-    update.set_text("min_healthy_time", "1s");
+    update.set_text("min_healthy_time", min_healthy_time);
+}
+
+void add_spare_instances(HclBody& group) {
+    group.block("disconnect")
+        .set("spare", "true # starts a second instance within seconds if its machine dies");
 }
 
 }  // namespace nl::compose

@@ -4,6 +4,7 @@
 #include "compose/hcl_text.h"
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace nl::compose {
@@ -23,6 +24,8 @@ void add_web_service(
 );
 
 /// Fills an update block. `overlaps`: two versions may run side by side.
-void set_replacement(HclBody& update, bool overlaps);
+void set_replacement(HclBody& update, bool overlaps, std::string_view min_healthy_time = "1s");
+/// Adds a disconnect block to a group whose versions overlap.
+void add_spare_instances(HclBody& group);
 
 }  // namespace nl::compose

@@ -120,6 +120,9 @@ Result<PublishedPort*> choose_web_port(Draft& draft, const Deployment& wanted) {
     }
     PortChoices open = all;
     std::erase_if(open, [](const PublishedPort* port) { return port->loopback; });
+    if (open.size() == all.size() && have_one_target(all)) {
+        return all.front();
+    }
     const PortChoices best = best_ports(open, likelihood);
     // The site may be the loopback port, behind a proxy on the machine.
     if (!best.empty() && have_one_target(best) &&

@@ -225,7 +225,8 @@ private:
             return use_site(strings::clean_path(options_.static_root + "/index.html"));
         }
         if (options_.compose) {
-            if (has_command || compose_file.empty() || !options_.dockerfile.empty()) {
+            const bool has_file = !compose_file.empty() || !options_.compose_files.empty();
+            if (has_command || !has_file || !options_.dockerfile.empty()) {
                 return fail(
                     ErrorCode::InvalidArgument,
                     "-compose requires a compose file in the directory and cannot be used with "

@@ -47,6 +47,10 @@ struct DeployOptions {
     /// True if the user supplied an existing image.
     bool has_image{};
     bool spread{};
+    /// The values of -f, -profile and -env-file.
+    std::vector<std::string> compose_files{};
+    std::vector<std::string> profiles{};
+    std::vector<std::string> env_files{};
 
     // The cluster at the first deployment. Following it later could publish a private application,
     // or separate one from its database.
@@ -63,9 +67,22 @@ struct DeployOptions {
     std::int64_t image_port{};
     /// True if the application has no public page at "/".
     bool lacks_front_page{};
-    /// Identify the files and the checkout from which a compose project was converted.
+    /// True if each service of a compose project has its own group, although it is not spread.
+    bool separates_services{};
+    /// The VOLUMEs of the services' images, as SERVICE:PATH.
+    std::vector<std::string> image_volumes{};
+    /// The checkout whose paths a compose project mounts, and the node that has them. The node is
+    /// not recorded, because the registered job names it.
+    std::string mounted_checkout{};
+    std::string node{};
+    /// The env files that the conversion has read.
+    std::vector<std::string> read_env_files{};
+    /// Shows a checkout that cannot convert the project whether the compose files have changed.
     std::string compose_checksum{};
+    /// Identifies the checkout. Only the files of releases that recorded no env files have it.
     std::string directory_checksum{};
+    /// A short hash of each generated setting, which tells edits from changes of the project.
+    std::string setting_hashes{};
 };
 
 struct Application {

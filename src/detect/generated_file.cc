@@ -24,6 +24,8 @@ constexpr OptionField<std::string> kTextOptions[] = {
     {"kind", &DeployOptions::known_kind},
     {"compose-files", &DeployOptions::compose_checksum},
     {"checkout", &DeployOptions::directory_checksum},
+    {"mounts-from", &DeployOptions::mounted_checkout},
+    {"settings", &DeployOptions::setting_hashes},
 };
 constexpr OptionField<std::vector<std::string>> kListOptions[] = {
     {"host", &DeployOptions::hosts},
@@ -32,10 +34,16 @@ constexpr OptionField<std::vector<std::string>> kListOptions[] = {
     {"build-arg", &DeployOptions::build_arguments},
     {"build-secret", &DeployOptions::build_secrets},
     {"mounted", &DeployOptions::known_volumes},
+    {"f", &DeployOptions::compose_files},
+    {"profile", &DeployOptions::profiles},
+    {"env-file", &DeployOptions::env_files},
+    {"image-volumes", &DeployOptions::image_volumes},
+    {"read", &DeployOptions::read_env_files},
 };
 constexpr OptionField<bool> kFlagOptions[] = {
     {"compose", &DeployOptions::compose},
     {"spread", &DeployOptions::spread},
+    {"groups", &DeployOptions::separates_services},
     {"image", &DeployOptions::has_image},
     {"private-network", &DeployOptions::has_private_network},
     {"tcp-check", &DeployOptions::lacks_front_page},

@@ -58,9 +58,11 @@ public:
             compose::add_web_service(group, options_.name, "http", hosts(), application_.health);
         }
         if (!is_periodic()) {
-            compose::set_replacement(
-                group.block("update"), listens && !has_fixed_port() && application_.volumes.empty()
-            );
+            const bool overlaps = listens && !has_fixed_port() && application_.volumes.empty();
+            compose::set_replacement(group.block("update"), overlaps);
+            if (overlaps) {
+                compose::add_spare_instances(group);
+            }
         }
         for (const auto& [label, path] : volume_labels(application_)) {
             compose::add_created_volume(group, label, {options_.name + "_" + label});

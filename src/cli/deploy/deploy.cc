@@ -7,6 +7,8 @@
 #include "cli/deploy/file_flags.h"
 #include "cli/deploy/generation.h"
 #include "cli/deploy/hook.h"
+#include "cli/deploy/image_tags.h"
+#include "cli/deploy/imported_values.h"
 #include "cli/deploy/job_images.h"
 #include "cli/deploy/preview.h"
 #include "cli/deploy/project_files.h"
@@ -15,10 +17,13 @@
 #include "cli/deploy/rollout.h"
 #include "cli/deploy/run_once.h"
 #include "cli/deploy/secrets.h"
+#include "cli/deploy/takeover.h"
+#include "cli/deploy/volume_files.h"
 #include "cli/job/job_changed.h"
 #include "cli/text_file.h"
 #include "detect/application.h"
 #include "detect/dockerfile.h"
+#include "detect/generated_file.h"
 #include "detect/label.h"
 #include "io/files.h"
 
@@ -78,22 +83,20 @@ std::string downtime_reason(Doc job) {
     return "";
 }
 
-/// Returns true if any task has a mount at `path`.
-bool mounts_path(Doc job, const std::string& path) {
+/// Returns true if any of the tasks has a mount at `path`.
+bool mounts_path(const std::vector<Doc>& tasks, const std::string& path) {
     std::vector<std::string> targets;
-    for (const Doc group : job["TaskGroups"].list()) {
-        for (const Doc task : group["Tasks"].list()) {
-            for (const Doc mount : task["VolumeMounts"].list()) {
-                targets.push_back(mount["Destination"].text());
-            }
-            for (const Doc mount : task["Config"]["mount"].list()) {
-                targets.push_back(mount["target"].text());
-            }
-            for (const Doc bind : task["Config"]["volumes"].list()) {
-                const std::string text = bind.text();
-                const auto parts = strings::split(text, ":");
-                targets.emplace_back(parts.size() > 1 ? parts[1] : "");
-            }
+    for (const Doc task : tasks) {
+        for (const Doc mount : task["VolumeMounts"].list()) {
+            targets.push_back(mount["Destination"].text());
+        }
+        for (const Doc mount : task["Config"]["mount"].list()) {
+            targets.push_back(mount["target"].text());
+        }
+        for (const Doc bind : task["Config"]["volumes"].list()) {
+            const std::string text = bind.text();
+            const auto parts = strings::split(text, ":");
+            targets.emplace_back(parts.size() > 1 ? parts[1] : "");
         }
     }
     return std::ranges::any_of(targets, [&](const std::string& target) {
@@ -155,6 +158,9 @@ public:
         if (!is_preview() && !context_.on("replace")) {
             NL_TRY_VOID(check_same_project(api_, before_, draft, file_.text, is_new_file()));
         }
+        if (!generated_) {
+            NL_TRY_VOID(convert_for_existing_file());
+        }
         NL_TRY(const Value planned, as_deployed(draft));
         NL_TRY_VOID(check_hosts_are_free(api_, planned));
         if (generated_) {
@@ -165,11 +171,18 @@ public:
         print_notes(draft);
         NL_TRY_VOID(check_mounts_outlive_push(context_, directory_, planned));
         auto deployed = deploy(draft, placeholders);
+        const bool is_waiting =
+            !deployed && registered_ && deployed.error().code == ErrorCode::ResourceExhausted;
+        if (!deployed && !is_waiting && !before_.is_null()) {
+            undo_value_import(context_, api_, id_, values_);
+        } else if (registered_ && project() != nullptr && !is_preview()) {
+            store_project_inputs(context_, api_, *project());
+        }
         if (deployed) {
             return 0;
         }
         context_.ui().error(deployed.error().message + running_version_note());
-        return registered_ && deployed.error().code == ErrorCode::ResourceExhausted ? 2 : 1;
+        return is_waiting ? 2 : 1;
     }
 
 private:
@@ -180,7 +193,26 @@ private:
         return is_preview() && context_.flags().duration("ttl") <= Duration{};
     }
 
+    /// Returns the compose project as it is now; null if there is none, or it was not converted.
+    const ComposeProject* project() const {
+        const std::optional<ComposeProject>& found = generated_ ? generated_->imported : edited_;
+        return found ? &*found : nullptr;
+    }
+
     // ---- the job file
+
+    Result<void> convert_for_existing_file() {
+        NL_TRY(edited_, convert_edited_project(context_, api_, directory_, file_, name_));
+        if (const std::string flag = given_compose_flag(context_); !edited_ && !flag.empty()) {
+            return failure(
+                "-{} has no effect on {}, which deploy does not generate from a compose project: "
+                "delete that file, or name a new one with -file",
+                flag,
+                file_.name
+            );
+        }
+        return {};
+    }
 
     Result<void> check_flags() {
         if (given_file_flags(context_).empty()) {
@@ -192,6 +224,15 @@ private:
 
     /// `job` is null if the file has not been parsed.
     void print_notes(Doc job) const {
+        if (project() != nullptr && !project()->remembered.empty()) {
+            print_progress(
+                context_,
+                fmt::format(
+                    "This checkout lacks {}, so the stored values of the last deployment are used.",
+                    fmt::join(project()->remembered, ", ")
+                )
+            );
+        }
         if (!generated_) {
             if (!job.is_null()) {
                 warn_of_procfile_changes(context_, file_, job, tree_);
@@ -260,11 +301,11 @@ private:
 
     /// Returns true if a version of the job runs, or one that was stopped had become healthy.
     bool has_been_healthy() {
-        if (running_version(api_, id_)) {
-            return true;
-        }
-        const Value history =
-            is_new_file() ? Value() : api_.get({"job", id_, "versions"}).value_or(Value());
+        return running_version(api_, id_) || (!is_new_file() && has_stable_version());
+    }
+
+    bool has_stable_version() {
+        const Value history = api_.get({"job", id_, "versions"}).value_or(Value());
         return std::ranges::any_of(Doc(history)["Versions"].list(), [](Doc version) {
             return version["Stable"].flag();
         });
@@ -294,25 +335,27 @@ private:
         std::erase_if(placeholders, [&](const auto& entry) {
             StringMap others = image_placeholders(file_);
             others.erase(entry.first);
-            const bool is_built = entry.first == "image"
-                                      ? !dockerfile_of(context_, tree_, draft).empty() ||
-                                            context_.flags().given("image")
-                                      : !detect::compose_file_in(tree_).empty();
+            const bool is_built =
+                entry.first == "image"
+                    ? !dockerfile_of(context_, tree_, draft).empty() || is_image_given(context_)
+                    : project() != nullptr || !detect::compose_file_in(tree_).empty();
             return !is_built && !file_.text.contains("image::") &&
                    read_job_file(others).has_value();
         });
+        if (is_image_given(context_) && placeholders.size() != 1) {
+            return failure(
+                "-{} requires exactly one image variable in the job file, but {} has {}",
+                context_.flags().given("image") ? "image" : "local-image",
+                file_.name,
+                placeholders.empty() ? "none" : "several"
+            );
+        }
         if (context_.flags().given("image")) {
-            if (placeholders.size() != 1) {
-                return failure(
-                    "-image requires exactly one image variable in the job file, but {} has {}",
-                    file_.name,
-                    placeholders.empty() ? "none" : "several"
-                );
-            }
             return StringMap{{placeholders.begin()->first, context_.text("image")}};
         }
         if (!context_.on("no-build")) {
-            return make_images(context_, api_, directory_, id_, draft, placeholders);
+            const compose::Import* converted = project() != nullptr ? &project()->result : nullptr;
+            return make_images(context_, api_, directory_, id_, draft, placeholders, converted);
         }
         NL_TRY(const Value running, before_.is_null() ? stored_job(name_) : before_);
         return running_images(running, draft, placeholders);
@@ -328,51 +371,76 @@ private:
         );
     }
 
-    /// Adds generated secrets and the values of a compose project's env files to the job's
-    /// variable.
-    Result<void> store_secrets(Doc job) {
-        StringMap imported;
-        if (file_.text.contains(".Value | toJSON") && !detect::compose_file_in(tree_).empty()) {
+    /// Returns the values of the compose project's env files and secrets that the job file reads.
+    Result<LocalValues> local_values() const {
+        std::vector<compose::Secret> secrets;
+        if (project() != nullptr) {
+            secrets = project()->result.secrets;
+        } else if (!detect::read_generation_record(file_.text) &&
+                   file_.text.contains(".Value | toJSON") &&
+                   !detect::compose_file_in(tree_).empty()) {
             // The env files are missing in other checkouts, which use the stored values.
-            const auto project = import_for_deploy(context_, directory_, {.name = name_});
-            for (const compose::Secret& secret :
-                 project ? project->secrets : std::vector<compose::Secret>()) {
-                if (secret.is_environment && file_.text.contains("." + secret.item + ".Value")) {
-                    imported[secret.item] = secret.value.value_or("");
-                }
+            const auto converted = import_for_deploy(context_, directory_, {.name = name_});
+            if (converted && (tree_.has(".env") || before_.is_null())) {
+                secrets = converted->secrets;
             }
         }
-        StringMap items = imported;
+        std::set<std::string> declared;
+        for (const compose::Secret& secret : secrets) {
+            declared.insert(secret.item);
+        }
+        std::erase_if(secrets, [&](const compose::Secret& secret) {
+            return is_preview() && !secret.is_environment;
+        });
+        NL_TRY(StringMap items, read_local_values(directory_, secrets, file_.text));
+        for (const compose::Secret& secret : secrets) {
+            if (before_.is_null() && generated_ && !secret.file.empty() &&
+                !items.contains(secret.item) &&
+                !read_job_secrets(api_, id_).value_or(StringMap()).contains(secret.item)) {
+                return failure(
+                    "the file {} of the secret {} does not exist", secret.file, secret.item
+                );
+            }
+        }
+        return LocalValues{
+            std::move(items), project() != nullptr && project()->unset.empty(), std::move(declared)
+        };
+    }
+
+    /// Adds generated secrets and the compose project's values to the job's variable.
+    Result<void> store_secrets(Doc job) {
+        NL_TRY(const LocalValues local, local_values());
+        StringMap generated;
         for (const std::string& name :
              comma_list(job["Meta"][detect::kGeneratedSecretsMeta].text())) {
-            items[name] = generate_secret();
+            generated[name] = generate_secret();
         }
-        if (items.empty()) {
-            return {};
+        if (!generated.empty()) {
+            NL_TRY_VOID(add_job_secrets(context_, api_, id_, generated));
         }
-        auto stored = add_job_secrets(context_, api_, id_, items);
-        if (!stored) {
-            // A token that may only submit jobs can deploy once the secrets exist.
-            const bool is_optional = !before_.is_null() && !is_new_file() &&
-                                     stored.error().code == ErrorCode::PermissionDenied;
-            return is_optional ? Result<void>() : std::unexpected(stored.error());
+        if (!local.items.empty()) {
+            NL_TRY(values_, import_values(context_, api_, id_, local, before_.is_null()));
         }
-        for (const auto& [name, value] : imported) {
-            if ((*stored)[name] != value) {
-                context_.ui().warn(fmt::format(
-                    "{0} keeps its stored value, which differs from the local one. To change it: "
-                    "nomad-lite var set nomad/jobs/{1} {0}=...",
-                    name,
-                    id_
-                ));
-            }
+        return {};
+    }
+
+    /// A token that may only submit jobs can deploy once the secrets exist.
+    Result<void> store_secrets_if_allowed(Doc job) {
+        auto stored = store_secrets(job);
+        if (stored || before_.is_null() || is_new_file() ||
+            stored.error().code != ErrorCode::PermissionDenied) {
+            return stored;
+        }
+        if (project() != nullptr) {
+            context_.ui().warn(fmt::format(
+                "This token cannot read nomad/jobs/{}, so the stored values stay as they are.", id_
+            ));
         }
         return {};
     }
 
     /// Provides everything that the new version needs before it is registered.
     Result<void> prepare(Doc job) {
-        NL_TRY_VOID(store_secrets(job));
         NL_TRY_VOID(start_databases(context_, api_, directory_, name_, job));
         if (job["Meta"][detect::kReleaseMeta].text().empty()) {
             return {};
@@ -389,12 +457,72 @@ private:
         return is_current ? Result<void>() : run_release_command(context_, api_, job);
     }
 
+    /// Resolves the tags of a generated job, and adds what its images declare to the job file.
+    Result<void> complete_job_file(const StringMap& images) {
+        if (!detect::read_generation_record(file_.text)) {
+            return {};
+        }
+        StringMap variables = images;
+        variables.merge(image_placeholders(file_));
+        NL_TRY(const Value job, read_job_file(variables));
+        NL_TRY(resolved_, resolve_images(context_, api_, id_, job, before_));
+        if (project() == nullptr) {
+            return {};
+        }
+        std::vector<std::string> volumes;
+        for (const Doc task : tasks_of_job(job)) {
+            const std::string image = task["Config"]["image"].text();
+            const bool is_uploaded = image.starts_with(api::kImageHost);
+            for (const std::string& path : resolved_.contains(image) ? resolved_.at(image).volumes
+                                           : is_uploaded ? inspect_image(api_, image).volumes
+                                                         : std::vector<std::string>()) {
+                if (!mounts_path({task}, path)) {
+                    volumes.push_back(service_of_task(task["Name"].text()) + ":" + path);
+                }
+            }
+        }
+        if (generated_) {
+            NL_TRY_VOID(complete_project(context_, api_, directory_, volumes, *generated_));
+            file_ = generated_->file;
+            return {};
+        }
+        for (const std::string& volume : volumes) {
+            context_.ui().warn(fmt::format(
+                "An image has a VOLUME at which {} mounts nothing, so each update empties it: {}. "
+                "Add a volume with create = true and a volume_mount.",
+                file_.name,
+                volume
+            ));
+        }
+        return {};
+    }
+
+    /// The replicas of a service are the tasks SERVICE-1, SERVICE-2 and so on.
+    std::string service_of_task(const std::string& task) const {
+        return file_.text.contains("task \"" + task + "\"") ? task
+                                                            : task.substr(0, task.rfind('-'));
+    }
+
+    /// Checks that nothing else uses the job's data, and uploads the directories that populate it.
+    Result<StringMap> prepare_volumes(const StringMap& directories) {
+        NL_TRY(Value draft, read_job_file(image_placeholders(file_)));
+        NL_TRY(const Value job, as_deployed(std::move(draft)));
+        StringMap copied;
+        for (const auto& [path, use] : populated_directories(job)) {
+            copied[use.volume] = path;
+        }
+        if (!is_preview() && (project() != nullptr || !downtime_reason(job).empty())) {
+            NL_TRY_VOID(check_takeover(context_, api_, directory_, job, copied));
+        }
+        return pack_volume_files(context_, api_, directory_, job, before_, directories);
+    }
+
     Result<void> deploy(Doc draft, StringMap placeholders) {
-        NL_TRY(
-            StringMap files,
-            pack_volume_files(context_, api_, directory_, id_, draft, before_, placeholders)
-        );
+        const StringMap directories = take_directory_variables(draft, placeholders);
+        // The slow steps come first, so that the user stops a running project only after them.
         NL_TRY(StringMap images, images_for(draft, placeholders));
+        NL_TRY_VOID(complete_job_file(images));
+        NL_TRY(StringMap files, prepare_volumes(directories));
         images.merge(files);
         const bool is_built = !context_.flags().given("image") && !context_.on("no-build");
         if (generated_ && is_built &&
@@ -417,14 +545,18 @@ private:
                 fmt::format(
                     "{}, so each update{} stops the old version first and causes a short downtime.",
                     why,
-                    context_.on("spread") ? " of that service" : ""
+                    Doc(job)["TaskGroups"].list().size() > 1 && project() != nullptr
+                        ? " of that service"
+                        : ""
                 )
             );
         }
-        if (images.contains("image") && !context_.flags().given("image")) {
+        if (images.contains("image") && !is_image_given(context_)) {
             warn_of_unmounted_volumes(job);
         }
         NL_TRY(job, as_deployed(std::move(job)));
+        NL_TRY_VOID(store_secrets_if_allowed(job));
+        mark_changed_values(job, values_, before_);
         NL_TRY_VOID(prepare(job));
         auto released = release(std::move(job), images);
         if (released || !registered_ || released.error().code != ErrorCode::Unimplemented ||
@@ -450,6 +582,7 @@ private:
     Result<Value> job_with_images(const StringMap& images, const std::string& commit) {
         NL_TRY(Value job, read_job_file(images));
         label_with_commit(job, images, commit, before_);
+        pin_images(job, resolved_);
         return job;
     }
 
@@ -513,7 +646,9 @@ private:
         const std::string dockerfile = dockerfile_of(context_, tree_, job);
         const detect::DockerfileInfo facts = detect::read_dockerfile(tree_.text(dockerfile));
         std::vector<std::string> paths = facts.volumes;
-        std::erase_if(paths, [&](const std::string& path) { return mounts_path(job, path); });
+        std::erase_if(paths, [&](const std::string& path) {
+            return mounts_path(tasks_of_job(job), path);
+        });
         if (has_changed_files()) {
             paths.insert(
                 paths.end(), facts.unresolved_volumes.begin(), facts.unresolved_volumes.end()
@@ -557,7 +692,8 @@ private:
     /// Retries a failed version, since the cause (a secret or a node) may have been fixed. Only a
     /// new version gets a new deployment, so the job is stopped first to force one.
     Result<Value> try_again(const Value& request) {
-        if (running_version(api_, id_)) {
+        // The healthy services of a project that has never worked as a whole may be restarted.
+        if (running_version(api_, id_) && (project() == nullptr || has_stable_version())) {
             return failure(
                 "nothing has changed since version {}, which failed. More: nomad-lite explain {}",
                 registered_->version,
@@ -638,6 +774,10 @@ private:
     JobFile file_;
     /// Set if the directory had no job file, or one that the user has not edited.
     std::optional<GeneratedProject> generated_;
+    /// The compose project from which an edited job file was generated.
+    std::optional<ComposeProject> edited_;
+    Map<ResolvedImage> resolved_;
+    ValueImport values_;
     /// The job's name in the file, and the registered ID. They differ for a preview.
     std::string name_;
     std::string id_;
@@ -659,7 +799,15 @@ Result<int> run_deploy(Context& context) {
                 );
             }
         }
-        for (const char* flag : {"dockerfile", "build-arg", "build-secret", "replace"}) {
+        for (const char* flag :
+             {"dockerfile",
+              "build-arg",
+              "build-secret",
+              "replace",
+              "f",
+              "profile",
+              "env-file",
+              "local-image"}) {
             if (context.flags().given(flag)) {
                 return failure(
                     "-{} cannot be used with -hook; add it to the deploy function in the hook", flag
@@ -675,6 +823,10 @@ Result<int> run_deploy(Context& context) {
     }
     if (context.on("no-build") && context.flags().given("image")) {
         return context.usage_error("-no-build and -image cannot be used together");
+    }
+    if (context.flags().given("local-image") &&
+        (context.on("no-build") || context.flags().given("image"))) {
+        return context.usage_error("-local-image cannot be used with -no-build or -image");
     }
     const std::string named = context.arguments().empty() ? "." : context.argument(0);
     std::error_code error;
@@ -693,8 +845,9 @@ void add_deploy_commands(Registry& registry) {
         .usage("[options] [<directory>]")
         .arguments(0, 1, "at most one argument: <directory>")
         .help(
-            "Deploys a directory that contains source code, a Dockerfile, a compose file or a "
-            "static site.\n"
+            "Deploys a directory that contains a Dockerfile, a compose file or a static site. For "
+            "source code,\n"
+            "it first writes a starter Dockerfile.\n"
             "The first run writes a job file. Later runs keep it up to date and add their flags to "
             "it,\n"
             "until you edit it. Each run builds or packs an image, uploads the missing layers and "
@@ -751,6 +904,13 @@ void add_deploy_commands(Registry& registry) {
         .bool_flag("replace", "Replace a job of the same name that another project deployed.")
         .text_flag("file", "The job file. Defaults to the directory's only *.nomad.hcl.")
         .bool_flag("compose", "Use the compose file even if there is also a Dockerfile.")
+        .list_flag(
+            "f", "A compose file, for a generated job file. Later files override earlier ones."
+        )
+        .list_flag("profile", "A profile of the compose project, for a generated job file.")
+        .list_flag(
+            "env-file", "A file of variables to use instead of .env, for a generated job file."
+        )
         .bool_flag("spread", "Let each compose service run on any node, for a generated job file.")
         .flag(
             {.name = "preview",
@@ -762,6 +922,9 @@ void add_deploy_commands(Registry& registry) {
         .duration_flag("ttl", "How long a preview runs; 0 stops it now.", "72h")
         .bool_flag("no-build", "Reuse the image that is currently running.")
         .text_flag("image", "Use this image, from any registry.")
+        .text_flag(
+            "local-image", "Upload this image from the local engine instead of building one."
+        )
         .bool_flag("output", "Print the job file without deploying.")
         .bool_flag("detach", "Do not wait for the job to become healthy.")
         .text_flag("hook", "Install a hook in this bare git repository that deploys every push.");

@@ -1,15 +1,12 @@
 #include "cli/deploy/generation.h"
 
-#include "base/bytes.h"
 #include "base/strings.h"
 #include "cli/deploy/address.h"
 #include "cli/deploy/databases.h"
+#include "cli/deploy/edited_job_file.h"
 #include "cli/deploy/job_images.h"
 #include "cli/deploy/project_files.h"
-#include "cli/deploy/project_mounts.h"
 #include "cli/deploy/provenance.h"
-#include "cli/deploy/secrets.h"
-#include "cli/job/job_import_compose.h"
 #include "detect/generated_file.h"
 #include "detect/label.h"
 #include "expr/capture_adapter.h"
@@ -64,6 +61,40 @@ Result<void> read_repeated_flags(const Context& context, detect::DeployOptions& 
     return {};
 }
 
+constexpr std::pair<const char*, std::vector<std::string> detect::DeployOptions::*>
+    kComposeFlags[] = {
+        {"f", &detect::DeployOptions::compose_files},
+        {"profile", &detect::DeployOptions::profiles},
+        {"env-file", &detect::DeployOptions::env_files},
+};
+
+/// Paths are relative to the project, so that they hold in every checkout.
+void read_compose_flags(
+    const Context& context, const std::string& directory, detect::DeployOptions& out
+) {
+    for (const auto& [flag, field] : kComposeFlags) {
+        if (!context.flags().given(flag)) {
+            continue;
+        }
+        out.compose = true;
+        (out.*field).clear();
+        for (const std::string& value : context.flags().list(flag)) {
+            std::error_code error;
+            const bool is_path = field != &detect::DeployOptions::profiles && io::exists(value);
+            if (!value.empty()) {
+                (out.*field)
+                    .push_back(
+                        is_path ? std::filesystem::absolute(value, error)
+                                      .lexically_normal()
+                                      .lexically_proximate(directory)
+                                      .string()
+                                : value
+                    );
+            }
+        }
+    }
+}
+
 /// Applies the flags that were given to `out`, which has the options of an earlier deployment.
 Result<detect::DeployOptions> read_deploy_options(
     const Context& context, const std::string& directory, detect::DeployOptions out
@@ -82,7 +113,8 @@ Result<detect::DeployOptions> read_deploy_options(
     out.release = given("release") ? context.text("release") : out.release;
     out.compose = given("compose") ? context.on("compose") : out.compose;
     out.spread = given("spread") ? context.on("spread") : out.spread;
-    if (out.name != detect::as_label(out.name)) {
+    read_compose_flags(context, directory, out);
+    if (given("name") && out.name != detect::as_label(out.name)) {
         return failure(
             "-name must be at most 63 lower-case letters, digits and dashes, such as \"{}\"",
             detect::as_label(out.name)
@@ -133,58 +165,23 @@ void add_dockerfile_options(
     detect::append_missing(options.build_secrets, record->options.build_secrets);
 }
 
-std::string checksum_text(std::string_view text) {
-    return fmt::format("{:08x}", crc32c(text));
-}
-
-std::string checksum_of_compose_files(const detect::SourceTree& tree) {
-    std::string all;
-    for (const std::string& name : tree.list("")) {
-        all += expr::contains_match(name, R"(\A(docker-)?compose(\.override)?\.ya?ml\z)")
-                   ? tree.text(name)
-                   : "";
-    }
-    return checksum_text(all);
-}
-
-/// `name` is empty if the compose file chooses it.
 Result<void> import_compose_project(
-    const Context& context,
-    Api& api,
-    const std::string& directory,
-    const std::string& name,
-    GeneratedProject& out
+    const Context& context, Api& api, const std::string& directory, GeneratedProject& out
 ) {
-    detect::DeployOptions& options = out.options;
-    if (options.balancer_ports.empty()) {
-        options.balancer_ports = balancer_ports(api);
+    if (out.options.balancer_ports.empty()) {
+        out.options.balancer_ports = balancer_ports(api);
     }
-    compose::Request request{.name = name, .spread = options.spread};
-    request.deploy = {
-        options.hosts, options.domain, options.port, out.application.health, options.balancer_ports
-    };
-    request.deploy->inspect_directory = [&](const std::string& job,
-                                            const std::string& below,
-                                            const std::string& volume) {
-        const auto registered = api.get({"job", job});
-        if (!registered && registered.error().code != ErrorCode::NotFound &&
-            !context.on("output")) {
-            return compose::DirectoryUse{.obstacle = "the registered job cannot be read"};
-        }
-        return inspect_mounted_directory(directory, below, volume, registered.value_or(Value()));
-    };
-    auto imported = import_for_deploy(context, directory, std::move(request));
-    if (!imported && is_git_push(context) && imported.error().message.contains("-port")) {
-        imported.error().message += ", and commit the job file that deploy -output prints";
+    ComposeProject& project = out.imported.emplace();
+    auto converted = convert_compose_project(
+        context, api, directory, out.is_new ? "" : out.file.text, out.options, project
+    );
+    if (!converted && is_git_push(context) && converted.error().message.contains("-port")) {
+        converted.error().message += ", and commit the job file that deploy -output prints";
     }
-    NL_TRY(out.imported, std::move(imported));
-    options.name = out.imported->name;
-    options.compose = true;
-    options.compose_checksum = checksum_of_compose_files(source_tree_of(directory));
-    options.directory_checksum = checksum_text(directory);
+    NL_TRY_VOID(converted);
     out.application.description =
-        fmt::format("A compose project: {}", fmt::join(out.imported->services, ", "));
-    std::ranges::copy(out.imported->notes, std::back_inserter(out.application.notes));
+        fmt::format("A compose project: {}", fmt::join(project.result.services, ", "));
+    std::ranges::copy(project.result.notes, std::back_inserter(out.application.notes));
     return {};
 }
 
@@ -204,9 +201,7 @@ Result<void> plan_project(
                 );
             }
         }
-        NL_TRY_VOID(import_compose_project(
-            context, api, directory, out.is_new ? context.text("name") : options.name, out
-        ));
+        NL_TRY_VOID(import_compose_project(context, api, directory, out));
     } else if (options.spread) {
         return failure(
             "-spread applies only to compose projects; add -compose to use a compose file"
@@ -229,7 +224,7 @@ Result<void> plan_project(
 Result<void> render_job_file(GeneratedProject& project) {
     NL_TRY(
         const std::string job,
-        project.imported ? project.imported->job
+        project.imported ? project.imported->result.job
                          : detect::job_file_text(project.application, project.options)
     );
     project.file.text = detect::with_generation_record(job + project.comment, project.options);
@@ -245,50 +240,28 @@ bool differs_from_file(const std::string& text, const std::string& path) {
     return !text.empty() && text != source_tree_of("").text(path);
 }
 
-/// Returns false if the job file of a compose project is to be used as it is. The conversion reads
-/// the shell's variables and files that are not committed, so it is not repeated without a reason,
-/// or in another checkout.
-bool should_convert_again(
+/// A checkout that lacks an input cannot convert the project. Returns true, and says so, if nothing
+/// else has changed, so that the job file and the stored values are still right.
+bool keeps_job_file(
     const Context& context,
     const std::string& directory,
     const JobFile& file,
     const detect::DeployOptions& earlier,
-    bool has_new_flags
+    const ComposeProject& project
 ) {
-    const bool is_outdated =
-        earlier.compose_checksum != checksum_of_compose_files(source_tree_of(directory));
-    if (earlier.directory_checksum == checksum_text(directory)) {
-        return is_outdated || has_new_flags;
+    if (project.missing_input.empty() || !project.from_shell.empty() ||
+        earlier.compose_checksum != checksum_of_compose_files(directory, earlier)) {
+        return false;
     }
-    if (is_outdated) {
-        context.ui().warn(fmt::format(
-            "The compose file has changed, but {} was generated in another directory, whose env "
-            "files and paths it depends on. To apply the change, deploy from there, or delete that "
-            "file.",
+    print_progress(
+        context,
+        fmt::format(
+            "This checkout lacks {}, so {} and the stored values are used as they are.",
+            project.missing_input,
             file.name
-        ));
-    }
-    return false;
-}
-
-Result<void> store_project_secrets(
-    Context& context, const std::string& directory, const GeneratedProject& project
-) {
-    compose::Import located = *project.imported;
-    StringMap stored;
-    if (!project.is_new && !located.secrets.empty()) {
-        // The user may have changed them with `var set`.
-        NL_TRY(const auto api, context.api());
-        NL_TRY(stored, read_job_secrets(*api, located.name));
-    }
-    std::erase_if(located.secrets, [&](const compose::Secret& one) {
-        return one.is_environment || stored.contains(one.item);
-    });
-    for (compose::Secret& secret : located.secrets) {
-        secret.file =
-            secret.file.empty() ? "" : (std::filesystem::path(directory) / secret.file).string();
-    }
-    return store_compose_secrets(context, located);
+        )
+    );
+    return true;
 }
 
 }  // namespace
@@ -299,8 +272,7 @@ Result<GeneratedProject> generate_project(
     GeneratedProject out;
     detect::DeployOptions& options = out.options;
     NL_TRY(
-        options,
-        read_deploy_options(context, directory, {.has_image = context.flags().given("image")})
+        options, read_deploy_options(context, directory, {.has_image = is_image_given(context)})
     );
     add_dockerfile_options(context, source_tree_of(directory), options);
     // A mistake in the directory is reported even without a cluster.
@@ -344,18 +316,19 @@ Result<std::optional<GeneratedProject>> regenerate_project(
     const detect::DeployOptions& options = out.options;
     const bool has_new_flags = detect::encode_options(options) != detect::encode_options(earlier);
     // The source says nothing about an image that is not built from it.
-    const bool builds =
-        !context.on("no-build") && (earlier.has_image || !context.flags().given("image"));
+    const bool builds = !context.on("no-build") && (earlier.has_image || !is_image_given(context));
     // Another name would be another job, without this one's secrets and data.
-    if (options.name != earlier.name || (!builds && !has_new_flags) ||
-        (earlier.compose && !should_convert_again(context, directory, file, earlier, has_new_flags)
-        )) {
+    if (options.name != earlier.name || (!builds && !has_new_flags && !earlier.compose)) {
         return std::nullopt;
     }
     const bool chooses_kind =
         options.command != earlier.command || options.static_root != earlier.static_root ||
         options.dockerfile != earlier.dockerfile || options.compose != earlier.compose;
     auto planned = plan_project(context, api, directory, out);
+    if (!planned && !has_new_flags && out.imported &&
+        keeps_job_file(context, directory, file, earlier, *out.imported)) {
+        return std::nullopt;
+    }
     if (planned && !chooses_kind &&
         !detect::may_change_kind(earlier.known_kind, options.known_kind)) {
         planned = failure(
@@ -381,13 +354,83 @@ Result<std::optional<GeneratedProject>> regenerate_project(
     return out;
 }
 
+Result<std::optional<ComposeProject>> convert_edited_project(
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const JobFile& file,
+    const std::string& job
+) {
+    const auto record = detect::read_generation_record(file.text);
+    if (!record || !record->is_edited || !record->options.compose) {
+        return std::nullopt;
+    }
+    const detect::DeployOptions& earlier = record->options;
+    detect::DeployOptions options = earlier;
+    read_compose_flags(context, directory, options);
+    const std::string sources = text_of_compose_files(directory, options);
+    if (sources.empty()) {
+        return std::nullopt;
+    }
+    ComposeProject project{.job = job};
+    if (const auto converted =
+            convert_compose_project(context, api, directory, file.text, options, project);
+        !converted) {
+        if (keeps_job_file(context, directory, file, earlier, project)) {
+            return std::nullopt;
+        }
+        return std::unexpected(converted.error());
+    }
+    // The user may have carried earlier changes over by hand.
+    detect::DeployOptions base = earlier;
+    const std::string prefix = earlier.setting_hashes + ":";
+    if (project.stored.accepted_settings.starts_with(prefix)) {
+        base.setting_hashes = project.stored.accepted_settings.substr(prefix.size());
+    }
+    project.used.accepted_settings = prefix + options.setting_hashes;
+    NL_TRY_VOID(check_edited_job_file(
+        file,
+        base,
+        project.result.job,
+        {.has_changed_files = options.compose_checksum != earlier.compose_checksum,
+         .has_variable_images = expr::contains_match(sources, R"(\bimage:[^,\n]*\$)")}
+    ));
+    return project;
+}
+
+Result<void> complete_project(
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const std::vector<std::string>& image_volumes,
+    GeneratedProject& project
+) {
+    if (!project.imported) {
+        return {};
+    }
+    const std::string first = project.imported->result.job;
+    NL_TRY_VOID(complete_compose_project(
+        context, api, directory, image_volumes, project.options, *project.imported
+    ));
+    return project.imported->result.job == first ? Result<void>() : rewrite_job_file(project);
+}
+
+std::string given_compose_flag(const Context& context) {
+    for (const auto& entry : kComposeFlags) {
+        if (context.flags().given(entry.first)) {
+            return entry.first;
+        }
+    }
+    return "";
+}
+
 Result<void> update_dockerfile(
     const Context& context, const std::string& directory, const JobFile& file
 ) {
     const auto record = detect::read_generation_record(file.text);
     const detect::SourceTree tree = source_tree_of(directory);
     if (!record || !record->is_edited || !tree.has("Dockerfile") || context.on("no-build") ||
-        context.flags().given("image")) {
+        is_image_given(context)) {
         return {};
     }
     NL_TRY(detect::DeployOptions options, read_deploy_options(context, directory, record->options));
@@ -406,14 +449,10 @@ Result<void> update_dockerfile(
 }
 
 Result<void> write_project(
-    Context& context, const std::string& directory, const GeneratedProject& project
+    const Context& context, const std::string& directory, const GeneratedProject& project
 ) {
     if (!project.is_changed) {
         return {};
-    }
-    // A preview never writes the main job's secrets.
-    if (project.imported && !context.flags().given("preview")) {
-        NL_TRY_VOID(store_project_secrets(context, directory, project));
     }
     const detect::Application& application = project.application;
     std::vector<std::string> names;
@@ -430,6 +469,9 @@ Result<void> write_project(
     if (names.size() > 1) {
         list.replace(list.size() - names.back().size() - 2, 1, " and");
     }
+    const std::string starter = project.is_new && !application.dockerfile.empty()
+                                    ? " The Dockerfile is a starter, so check it."
+                                    : "";
     const std::string written =
         !project.is_new ? fmt::format("Updated {}.", list)
         : is_git_push(context)
@@ -440,10 +482,11 @@ Result<void> write_project(
     print_progress(
         context,
         fmt::format(
-            "{}{}. {}",
+            "{}{}. {}{}",
             application.description,
             application.port > 0 ? fmt::format(", port {}", application.port) : "",
-            written
+            written,
+            starter
         )
     );
     return {};

@@ -3,8 +3,8 @@
 // again by every deployment, until the user edits it.
 
 #include "cli/context.h"
+#include "cli/deploy/compose_project.h"
 #include "cli/deploy/deploy_output.h"
-#include "compose/import.h"
 #include "detect/application.h"
 #include "detect/dockerfile.h"
 
@@ -16,7 +16,7 @@ namespace nl::cli {
 struct GeneratedProject {
     detect::DeployOptions options{};
     detect::Application application{};
-    std::optional<compose::Import> imported{};
+    std::optional<ComposeProject> imported{};
     /// The job file's path and contents, and the line that identifies its project.
     std::string path{};
     JobFile file{};
@@ -39,13 +39,33 @@ Result<std::optional<GeneratedProject>> regenerate_project(
     const std::string& path,
     const JobFile& file
 );
+/// Converts the compose project from which the edited `file` was generated, for its builds and
+/// values. Fails if the file lacks a change of the project. Returns nullopt if there is no such
+/// project. `job` is the job's name in the file.
+Result<std::optional<ComposeProject>> convert_edited_project(
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const JobFile& file,
+    const std::string& job
+);
+/// Rewrites the job file of a compose project if its images or its node add to it.
+Result<void> complete_project(
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const std::vector<std::string>& image_volumes,
+    GeneratedProject& project
+);
+/// Returns the flag among -f, -profile and -env-file that was given; empty if none was.
+std::string given_compose_flag(const Context& context);
 /// Regenerates an unedited Dockerfile that belongs to an edited job file.
 Result<void> update_dockerfile(
     const Context& context, const std::string& directory, const JobFile& file
 );
 /// Writes the files, and prints what was detected.
 Result<void> write_project(
-    Context& context, const std::string& directory, const GeneratedProject& project
+    const Context& context, const std::string& directory, const GeneratedProject& project
 );
 /// Rewrites the job file if the built image inherits a port, and warns of inherited volumes.
 Result<void> adopt_image_settings(

@@ -28,6 +28,7 @@ namespace nl::cli {
 namespace {
 
 constexpr Duration kBuilderProbeTimeout = seconds(30);
+constexpr const char* kKeptImagePrefix = "localhost/nomad-lite/";
 constexpr std::size_t kBuildLinesShown = 40;
 constexpr std::int64_t kBuildLogBytesRead = 64 << 10;
 
@@ -286,6 +287,61 @@ std::string upload_summary(const PushRelay& relay) {
     );
 }
 
+void run_quietly(const ImageBuilder& builder, const std::vector<std::string>& args) {
+    static_cast<void>(run_with_log({builder.push.front()}, args, "/dev/null"));
+}
+
+/// Docker's legacy builder leaves an untagged image for each stage but the last. Tagging it keeps
+/// the cache, and lets the next build remove it.
+void tag_earlier_stages(
+    const ImageBuilder& builder,
+    const std::string& log,
+    const std::string& kept,
+    const std::string& spare
+) {
+    const std::string output = io::read_file(log).value_or("");
+    int number = 0;
+    for (const std::string& image :
+         expr::all_captures(output, R"(^ ---> ([0-9a-f]{12})\nStep \d+/\d+ : (?i:FROM) )")) {
+        const std::string tag = fmt::format("{}:stage-{}", kept, ++number);
+        run_quietly(builder, {"tag", tag, spare});
+        run_quietly(builder, {"tag", image, tag});
+        run_quietly(builder, {"rmi", spare});
+    }
+}
+
+Result<void> push_to_relay(
+    const Context& context,
+    const ImageBuilder& builder,
+    PushRelay& relay,
+    const std::string& tag,
+    const std::string& log
+) {
+    NL_TRY(const int pushed, run_with_log(builder.push, {tag}, log));
+    run_quietly(builder, {"rmi", tag});
+    relay.close();
+    if (pushed != 0 || relay.digest.empty()) {
+        print_progress(context, "");
+        if (!relay.last_error.empty()) {
+            return failure("{}", relay.last_error);
+        }
+        if (end_of_log(log, 1).contains("507 Insufficient Storage")) {
+            return failure(
+                "{} has no space for the image's layers: set TMPDIR to a directory with more",
+                std::filesystem::path(log).parent_path().parent_path().string()
+            );
+        }
+        return failure(
+            "{} could not push the image to this command's temporary registry, which it must reach "
+            "at 127.0.0.1: {}",
+            builder.name,
+            end_of_log(log, 1)
+        );
+    }
+    print_progress(context, " " + upload_summary(relay));
+    return {};
+}
+
 }  // namespace
 
 Result<agent::ManifestResponse> build_and_send(
@@ -301,13 +357,10 @@ Result<agent::ManifestResponse> build_and_send(
     NL_TRY(const std::string registry, relay.open());
     const std::string tag = registry + name;
     // The second tag is retained to preserve the builder's cache for the next build.
-    const std::string kept = "localhost/nomad-lite/" + name;
+    const std::string kept = kKeptImagePrefix + name;
     arguments.insert(arguments.begin(), {"-t", tag, "-t", kept});
-    const auto quietly = [&](const std::vector<std::string>& args) {
-        static_cast<void>(run_with_log({builder.push.front()}, args, "/dev/null"));
-    };
     // Removing this tag later deletes the previous image, unless it has other tags.
-    quietly({"tag", kept, tag + ":before"});
+    run_quietly(builder, {"tag", kept, tag + ":before"});
 
     const std::string log = scratch.path() + "/log";
     const WallTime started = context.env().now();
@@ -315,7 +368,8 @@ Result<agent::ManifestResponse> build_and_send(
         "Building {} ...", build.service.empty() ? "with " + builder.name : build.service
     ));
     NL_TRY(const int built, run_with_log(builder.build, arguments, log));
-    quietly({"rmi", tag + ":before"});
+    run_quietly(builder, {"rmi", tag + ":before"});
+    tag_earlier_stages(builder, log, kept, tag + ":before");
     if (built != 0) {
         const std::string output = end_of_log(log, kBuildLinesShown);
         print_progress(context, "\n" + output);
@@ -325,28 +379,32 @@ Result<agent::ManifestResponse> build_and_send(
         return failure("the build failed (exit code {})", built);
     }
     context.env().err(fmt::format(" {:.0f} s.", (context.env().now() - started).seconds()));
-    NL_TRY(const int pushed, run_with_log(builder.push, {tag}, log));
-    quietly({"rmi", tag});
-    relay.close();
-    if (pushed != 0 || relay.digest.empty()) {
-        print_progress(context, "");
-        if (!relay.last_error.empty()) {
-            return failure("{}", relay.last_error);
-        }
-        if (end_of_log(log, 1).contains("507 Insufficient Storage")) {
-            return failure(
-                "{} has no space for the image's layers: set TMPDIR to a directory with more",
-                std::filesystem::path(scratch.path()).parent_path().string()
-            );
-        }
+    NL_TRY_VOID(push_to_relay(context, builder, relay, tag, log));
+    return client.manifest(name, relay.digest);
+}
+
+Result<agent::ManifestResponse> send_local_image(
+    const Context& context,
+    const std::string& image,
+    const std::string& name,
+    const agent::ImageClient& client
+) {
+    NL_TRY(const ScratchDirectory scratch, ScratchDirectory::make());
+    NL_TRY(const ImageBuilder builder, find_builder(context, false));
+    PushRelay relay(client, scratch.path());
+    NL_TRY(const std::string registry, relay.open());
+    const std::string tag = registry + name;
+    const std::string log = scratch.path() + "/log";
+    NL_TRY(const int tagged, run_with_log({builder.push.front()}, {"tag", "--", image, tag}, log));
+    if (tagged != 0) {
         return failure(
-            "{} could not push the image to this command's temporary registry, which it must reach "
-            "at 127.0.0.1: {}",
-            builder.name,
-            end_of_log(log, 1)
+            "-local-image: {} has no image {}: {}", builder.name, image, end_of_log(log, 1)
         );
     }
-    print_progress(context, " " + upload_summary(relay));
+    // Removing the last tag of an image would delete it.
+    run_quietly(builder, {"tag", tag, kKeptImagePrefix + name});
+    context.env().err(fmt::format("Uploading {} ...", image));
+    NL_TRY_VOID(push_to_relay(context, builder, relay, tag, log));
     return client.manifest(name, relay.digest);
 }
 

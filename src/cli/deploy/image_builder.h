@@ -18,5 +18,12 @@ Result<agent::ManifestResponse> build_and_send(
     const std::string& name,
     const agent::ImageClient& client
 );
+/// Uploads an image that the local engine already has.
+Result<agent::ManifestResponse> send_local_image(
+    const Context& context,
+    const std::string& image,
+    const std::string& name,
+    const agent::ImageClient& client
+);
 
 }  // namespace nl::cli

@@ -147,7 +147,8 @@ Result<SentImage> pack_and_send(
     const std::vector<ProjectEntry>& entries,
     bool runs,
     const std::string& name,
-    const agent::ImageClient& client
+    const agent::ImageClient& client,
+    const Value::Map& labels
 ) {
     std::map<std::uint32_t, std::vector<const ProjectEntry*>> groups;
     std::int64_t files = 0;
@@ -182,11 +183,14 @@ Result<SentImage> pack_and_send(
         );
     }
     const std::string architecture = runs ? architecture_of_programs(directory, entries) : "";
-    const Value::Map configuration{
+    Value::Map configuration{
         {"architecture", architecture.empty() ? "unknown" : architecture},
         {"os", "linux"},
         {"rootfs", Value::Map{{"type", "layers"}, {"diff_ids", std::move(contents)}}},
     };
+    if (!labels.empty()) {
+        configuration["config"] = Value::Map{{"Labels", labels}};
+    }
     NL_TRY_VOID(io::write_file_atomic(plain, write_json(configuration, JsonStyle::Compact)));
     NL_TRY(Value config, sender.send(plain, "application/vnd.oci.image.config.v1+json"));
     const Value::Map manifest{

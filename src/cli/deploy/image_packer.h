@@ -23,7 +23,8 @@ Result<SentImage> pack_and_send(
     const std::vector<ProjectEntry>& entries,
     bool runs,
     const std::string& name,
-    const agent::ImageClient& client
+    const agent::ImageClient& client,
+    const Value::Map& labels = {}
 );
 
 }  // namespace nl::cli

@@ -85,26 +85,8 @@ Result<agent::ManifestResponse> repack_site(
     const std::string& name,
     const agent::ImageClient& client
 ) {
-    constexpr std::uint64_t kSiteFilesMax = 200'000;
-    NL_TRY(const api::Manifest manifest, api::parse_manifest(built.text));
     NL_TRY(const ScratchDirectory scratch, ScratchDirectory::make());
-    const std::string archive = scratch.path() + "/layer";
-    for (std::size_t i = 1; i < manifest.layers.size(); ++i) {
-        std::ofstream file(archive, std::ios::binary);
-        NL_TRY_VOID(client.read_layer(
-            manifest.layers[i].digest,
-            0,
-            manifest.layers[i].size,
-            [&](BytesView chunk) {
-                return file.write(chunk.data(), std::ssize(chunk)).flush()
-                           ? Result<void>()
-                           : failure("cannot write {}", archive);
-            }
-        ));
-        NL_TRY_VOID(drivers::extract_archive(
-            archive, "tar.gz", scratch.path(), "site", "", {.limits = {.max_files = kSiteFilesMax}}
-        ));
-    }
+    NL_TRY_VOID(extract_image(client, built, scratch.path(), "site"));
     if (!io::exists(scratch.path() + "/site/index.html")) {
         return failure(
             "the build produced no index.html: correct the output directory in the last line of "
@@ -137,7 +119,11 @@ Result<std::vector<std::string>> stored_build_flags(
 
 /// Returns the build for an image variable, with absolute paths.
 Result<compose::Build> build_for(
-    const Context& context, const std::string& directory, const std::string& variable, Doc job
+    const Context& context,
+    const std::string& directory,
+    const std::string& variable,
+    Doc job,
+    const compose::Import* converted
 ) {
     const detect::SourceTree tree = source_tree_of(directory);
     if (const std::string dockerfile = dockerfile_of(context, tree, job);
@@ -156,7 +142,9 @@ Result<compose::Build> build_for(
         };
     }
     std::vector<compose::Build> builds;
-    if (!detect::compose_file_in(tree).empty()) {
+    if (converted != nullptr) {
+        builds = converted->builds;
+    } else if (!detect::compose_file_in(tree).empty()) {
         NL_TRY(compose::Import project, import_for_deploy(context, directory, {}));
         builds = std::move(project.builds);
     }
@@ -233,6 +221,10 @@ agent::ImageClient image_client(Api& api) {
     return {ask, "/v1", api.settings().namespace_.empty() ? "default" : api.settings().namespace_};
 }
 
+bool is_image_given(const Context& context) {
+    return context.flags().given("image") || context.flags().given("local-image");
+}
+
 StringMap image_placeholders(const JobFile& file) {
     StringMap out;
     for (const std::string_view line : strings::split(file.text, "\n")) {
@@ -296,24 +288,61 @@ Result<std::vector<std::string>> build_flags_of(const Context& context) {
     return out;
 }
 
-detect::DockerfileInfo inspect_image(Api& api, const std::string& image) {
-    const agent::ImageClient client = image_client(api);
-    const auto response =
-        client.manifest(expr::first_capture(image, "([^/]+)@"), image.substr(image.find('@') + 1));
-    const auto manifest = api::parse_manifest(response ? response->text : "");
+Result<agent::ManifestResponse> read_image_manifest(Api& api, const std::string& image) {
+    return image_client(api).manifest(
+        expr::first_capture(image, "([^/]+)@"), image.substr(image.find('@') + 1)
+    );
+}
+
+Result<Value> read_image_config(Api& api, const std::string& image) {
+    NL_TRY(const agent::ManifestResponse response, read_image_manifest(api, image));
+    NL_TRY(const api::Manifest manifest, api::parse_manifest(response.text));
+    if (manifest.layers.empty()) {
+        return failure("{} is a list of images", image);
+    }
     std::string text;
-    if (manifest && !manifest->layers.empty()) {
-        static_cast<void>(client.read_layer(
-            manifest->layers[0].digest,
+    NL_TRY_VOID(image_client(api).read_layer(
+        manifest.layers[0].digest,
+        0,
+        manifest.layers[0].size,
+        [&](BytesView chunk) {
+            text += chunk;
+            return Result<void>();
+        }
+    ));
+    return parse_json(text);
+}
+
+Result<void> extract_image(
+    const agent::ImageClient& client,
+    const agent::ManifestResponse& image,
+    const std::string& base,
+    const std::string& name
+) {
+    constexpr std::uint64_t kImageFilesMax = 200'000;
+    NL_TRY(const api::Manifest manifest, api::parse_manifest(image.text));
+    const std::string archive = base + "/layer";
+    for (std::size_t i = 1; i < manifest.layers.size(); ++i) {
+        std::ofstream file(archive, std::ios::binary);
+        NL_TRY_VOID(client.read_layer(
+            manifest.layers[i].digest,
             0,
-            manifest->layers[0].size,
+            manifest.layers[i].size,
             [&](BytesView chunk) {
-                text += chunk;
-                return Result<void>();
+                return file.write(chunk.data(), std::ssize(chunk)).flush()
+                           ? Result<void>()
+                           : failure("cannot write {}", archive);
             }
         ));
+        NL_TRY_VOID(drivers::extract_archive(
+            archive, "tar.gz", base, name, "", {.limits = {.max_files = kImageFilesMax}}
+        ));
     }
-    const Value config = parse_json(text).value_or(Value());
+    return {};
+}
+
+detect::DockerfileInfo inspect_image(Api& api, const std::string& image) {
+    const Value config = read_image_config(api, image).value_or(Value());
     detect::DockerfileInfo out;
     for (const auto& [name, unused] : Doc(config)["config"]["ExposedPorts"].map()) {
         // Of several ports, the lowest is usually the one for plain HTTP.
@@ -335,7 +364,8 @@ Result<StringMap> make_images(
     const std::string& directory,
     const std::string& name,
     Doc job,
-    const StringMap& placeholders
+    const StringMap& placeholders,
+    const compose::Import* project
 ) {
     const agent::ImageClient client = image_client(api);
     StringMap out;
@@ -353,8 +383,12 @@ Result<StringMap> make_images(
         NL_TRY(const std::vector<std::string> flags, build_flags_of(context));
         const bool is_built_site = use->task["Driver"].text() == "static" &&
                                    !job["Meta"][detect::kDockerfileMeta].text().empty();
-        if (use->artifact.is_null() || is_built_site) {
-            NL_TRY(compose::Build build, build_for(context, directory, variable, job));
+        if (context.flags().given("local-image")) {
+            NL_TRY(
+                manifest, send_local_image(context, context.text("local-image"), repository, client)
+            );
+        } else if (use->artifact.is_null() || is_built_site) {
+            NL_TRY(compose::Build build, build_for(context, directory, variable, job, project));
             build.flags.insert(build.flags.end(), flags.begin(), flags.end());
             const ScopedWorkingDirectory working(build.flags.empty() ? "." : directory);
             NL_TRY(manifest, build_and_send(context, build, repository, client));

@@ -17,6 +17,9 @@ namespace nl::cli {
 /// Returns a client for the images of the namespace that `api` uses. It refers to `api`.
 agent::ImageClient image_client(Api& api);
 
+/// Returns true if -image or -local-image replaces the build.
+bool is_image_given(const Context& context);
+
 /// Maps each image variable that the file declares to a placeholder that marks where it is used.
 StringMap image_placeholders(const JobFile& file);
 
@@ -30,18 +33,29 @@ Result<compose::Import> import_for_deploy(
 std::string dockerfile_of(const Context& context, const detect::SourceTree& tree, Doc job);
 /// Validates -build-arg and -build-secret, and converts them to the builder's flags.
 Result<std::vector<std::string>> build_flags_of(const Context& context);
+/// These read an image on the servers, given by its full name.
+Result<agent::ManifestResponse> read_image_manifest(Api& api, const std::string& image);
+Result<Value> read_image_config(Api& api, const std::string& image);
+/// Unpacks an image's files into the new directory `name` of the scratch directory `base`.
+Result<void> extract_image(
+    const agent::ImageClient& client,
+    const agent::ManifestResponse& image,
+    const std::string& base,
+    const std::string& name
+);
 /// Returns the port and the volumes of an uploaded image; neither if it cannot be read.
 detect::DockerfileInfo inspect_image(Api& api, const std::string& image);
 
 /// Builds the images, uploads them as `name` and returns the variables' values. `job` must have
-/// been parsed with `placeholders`.
+/// been parsed with `placeholders`. `project` is null unless the compose project is converted.
 Result<StringMap> make_images(
     const Context& context,
     Api& api,
     const std::string& directory,
     const std::string& name,
     Doc job,
-    const StringMap& placeholders
+    const StringMap& placeholders,
+    const compose::Import* project
 );
 /// Returns the images that the registered job `running` uses where `job` has placeholders.
 Result<StringMap> running_images(Doc running, Doc job, const StringMap& placeholders);

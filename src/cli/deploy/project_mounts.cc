@@ -1,11 +1,10 @@
 #include "cli/deploy/project_mounts.h"
 
-#include "base/strings.h"
-#include "cli/deploy/image_packer.h"
-#include "cli/deploy/job_images.h"
+#include "cli/deploy/engine_query.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/provenance.h"
-#include "detect/label.h"
+#include "cli/deploy/volume_files.h"
+#include "drivers/oci/directory_volumes.h"
 #include "io/files.h"
 
 #include <algorithm>
@@ -14,93 +13,57 @@
 namespace nl::cli {
 namespace {
 
-/// Every allocation downloads these files, so they must be few.
-constexpr std::int64_t kVolumeFileBytesMax = 100 << 20;
-constexpr std::size_t kVolumeEntriesMax = 4000;
-
-/// Returns the paths on the node that the job's containers mount.
-std::vector<std::string> bind_sources(Doc job) {
-    std::vector<std::string> out;
-    for (const Doc task : tasks_of_job(job)) {
-        for (const Doc bind : task["Config"]["volumes"].list()) {
-            const std::string text = bind.text();
-            out.push_back(text.substr(0, text.find(':')));
-        }
-        for (const Doc mount : task["Config"]["mount"].list()) {
-            if (mount["type"].text() == "bind") {
-                out.push_back(mount["source"].text());
-            }
-        }
-    }
-    return out;
+bool job_mounts(Doc job, const std::string& path) {
+    return std::ranges::count(configured_mounts(job), path, &ConfiguredMount::source) > 0;
 }
 
-/// Fails unless the whole directory can be uploaded. A missing directory counts as empty.
-Result<std::vector<ProjectEntry>> list_volume_files(
-    const std::string& directory, const std::string& path
-) {
-    const std::string absolute = directory + "/" + path;
+bool path_has_files(const std::string& path) {
     std::error_code error;
-    if (std::filesystem::weakly_canonical(absolute, error) != absolute) {
-        return failure("it is reached through a symlink");
-    }
-    std::vector<ProjectEntry> out{{path, ProjectEntry::Kind::Directory}};
-    if (!io::exists(absolute)) {
-        return out;
-    }
-    const auto listing = list_project_files(directory, path, IgnoreRules());
-    if (!listing || listing->has_secrets) {
-        return failure("it has files that may be secret or cannot be read");
-    }
-    std::int64_t bytes = 0;
-    for (const ProjectEntry& entry : listing->entries) {
-        if (entry.kind == ProjectEntry::Kind::Link) {
-            return failure("{} is a symlink", entry.path);
-        }
-        bytes += entry.size;
-        out.push_back(entry);
-    }
-    if (bytes > kVolumeFileBytesMax || out.size() > kVolumeEntriesMax) {
-        return failure(
-            "it has more than {} or {} entries",
-            format_rounded_size(kVolumeFileBytesMax),
-            kVolumeEntriesMax
-        );
-    }
-    return out;
+    // A directory that cannot be read is probably that of a database.
+    return io::exists(path) && (!std::filesystem::is_empty(path, error) || error);
 }
 
-/// Maps the directories of the project that populate volumes to their images.
-StringMap volume_file_images(Doc job) {
-    StringMap out;
-    for (const Doc task : tasks_of_job(job)) {
-        // A map in a driver's configuration is a list of maps if it was written as a block.
-        const Doc option = task["Config"]["populate_volumes"];
-        for (const auto& [target, local] : (option.list().empty() ? option : option.at(0)).map()) {
-            const std::string place = Doc(local).text();
-            for (const Doc artifact : task["Artifacts"].list()) {
-                const std::string source = artifact["GetterSource"].text();
-                const std::string prefix =
-                    strings::clean_path(artifact["RelativeDest"].text()) + "/";
-                if (source.starts_with(api::kImageSource) && place.starts_with(prefix)) {
-                    out[place.substr(prefix.size())] = source.substr(api::kImageSource.size());
-                }
-            }
+/// Returns a file of the local path that the mounted one lacks or has with other contents.
+std::string first_unmounted_file(const compose::NodePath& mounted) {
+    const auto differs =
+        [&](const std::string& base, const std::string& other, const std::string& path) {
+            return drivers::content_at(base, path).value_or("") !=
+                   drivers::content_at(other, path).value_or("");
+        };
+    if (std::error_code error; !std::filesystem::is_directory(mounted.local, error)) {
+        return io::read_file(mounted.local).value_or("") == io::read_file(mounted.path).value_or("")
+                   ? ""
+                   : mounted.local;
+    }
+    const auto listing = list_project_files(mounted.local, "", IgnoreRules());
+    for (const ProjectEntry& entry : listing ? listing->entries : std::vector<ProjectEntry>()) {
+        if (entry.kind == ProjectEntry::Kind::File && entry.size > 0 &&
+            differs(mounted.local, mounted.path, entry.path)) {
+            return mounted.local + "/" + entry.path;
         }
     }
-    return out;
+    return "";
 }
 
 }  // namespace
 
 compose::DirectoryUse inspect_mounted_directory(
-    const std::string& directory, const std::string& path, const std::string& volume, Doc registered
+    const std::string& directory,
+    const std::string& mounted_checkout,
+    const std::string& path,
+    const std::string& volume,
+    Doc registered
 ) {
-    if (std::ranges::count(bind_sources(registered), directory + "/" + path) > 0) {
+    if (job_mounts(
+            registered, (mounted_checkout.empty() ? directory : mounted_checkout) + "/" + path
+        )) {
         return {.obstacle = "the registered job keeps its data there"};
     }
     const auto files = list_volume_files(directory, path);
-    compose::DirectoryUse out{.obstacle = files ? "" : files.error().message};
+    compose::DirectoryUse out{
+        .has_files = populated_directories(registered).contains(path),
+        .obstacle = files ? "" : files.error().message
+    };
     for (const Doc group : registered["TaskGroups"].list()) {
         for (const auto& [label, request] : group["Volumes"].map()) {
             out.has_volume = out.has_volume || Doc(request)["Source"].text() == volume;
@@ -119,62 +82,94 @@ Result<void> check_mounts_outlive_push(
     if (!is_git_push(context) || !directory.starts_with(temporary + "/")) {
         return {};
     }
-    for (const std::string& source : bind_sources(job)) {
-        if (source == directory || source.starts_with(directory + "/")) {
+    for (const ConfiguredMount& mount : configured_mounts(job)) {
+        if (mount.source == directory || mount.source.starts_with(directory + "/")) {
             return failure(
                 "the job mounts .{}, but the pushed files are deleted after the deployment: use a "
                 "named volume or an absolute path for data, and copy other files into the image",
-                source.substr(directory.size())
+                mount.source.substr(directory.size())
             );
         }
     }
     return {};
 }
 
-Result<StringMap> pack_volume_files(
-    const Context& context,
-    Api& api,
-    const std::string& directory,
-    const std::string& name,
-    Doc job,
-    Doc registered,
-    StringMap& placeholders
+Result<void> check_mounted_checkout(
+    const Context& context, const std::vector<compose::NodePath>& paths
 ) {
-    const agent::ImageClient client = image_client(api);
-    StringMap running = volume_file_images(registered);
-    StringMap out;
-    for (const auto& [path, placeholder] : volume_file_images(job)) {
-        const auto entry =
-            std::ranges::find(placeholders, placeholder, &StringMap::value_type::second);
-        if (entry == placeholders.end()) {
+    for (const compose::NodePath& mounted : paths) {
+        if (mounted.local.empty() || mounted.local == mounted.path) {
             continue;
         }
-        const std::string variable = placeholders.extract(entry).key();
-        const std::string& before = running[path];
-        const auto files = list_volume_files(directory, path);
-        // The volume has its files already, so the state of the local directory does not matter.
-        if (!before.empty() && (!files || files->size() == 1 || context.on("no-build"))) {
-            out[variable] = before;
-            continue;
-        }
-        if (!files) {
+        const std::string changed = path_has_files(mounted.local) && io::exists(mounted.path)
+                                        ? first_unmounted_file(mounted)
+                                        : "";
+        if (!changed.empty()) {
             return failure(
-                "cannot populate a volume from {}, because {}", path, files.error().message
+                "the job mounts {}, so it would not get this checkout's {}: update that path, or "
+                "deploy from its checkout",
+                mounted.path,
+                changed
             );
         }
-        const std::string repository = detect::as_label(name + "-" + path);
-        NL_TRY(const SentImage sent, pack_and_send(directory, *files, false, repository, client));
-        out[variable] = api::ImageRef{client.namespace_, repository, sent.manifest.digest}.str();
-        if (!before.empty() && before != out[variable]) {
-            context.ui().warn(fmt::format(
-                "{} has changed, but its volume keeps the files that it has. If every version "
-                "should bring these files, mount the directory with :ro and generate the job file "
-                "again.",
-                path
-            ));
+        context.ui().warn(fmt::format(
+            "The job keeps mounting {} on its node, and not this checkout's files.", mounted.path
+        ));
+    }
+    return {};
+}
+
+Result<std::string> choose_node_for_paths(
+    Api& api,
+    const std::string& job,
+    const std::vector<compose::NodePath>& paths,
+    Doc registered,
+    const std::string& current
+) {
+    std::vector<compose::NodePath> added = paths;
+    std::erase_if(added, [&](const compose::NodePath& one) {
+        const bool is_system_file =
+            one.local.empty() && (!one.is_writable || one.path.ends_with(".sock"));
+        return is_system_file || job_mounts(registered, one.path);
+    });
+    if (added.empty()) {
+        return current;
+    }
+    Value::List wanted;
+    for (const compose::NodePath& one : added) {
+        wanted.emplace_back(one.path);
+    }
+    NL_TRY(const Value answers, ask_engines(api, job, {{"Paths", wanted}}));
+    std::vector<Doc> nodes(
+        Doc(answers)["Nodes"].list().begin(), Doc(answers)["Nodes"].list().end()
+    );
+    std::erase_if(nodes, [&](Doc node) {
+        return !node["Error"].is_null() || (!current.empty() && node["NodeName"].text() != current);
+    });
+    const auto best = std::ranges::max_element(nodes, {}, [](Doc node) {
+        return std::tuple(
+            node["AllowsVolumes"].flag(),
+            node["Paths"].list().size(),
+            node["Containers"].list().size() + node["Volumes"].map().size()
+        );
+    });
+    if (best == nodes.end()) {
+        return current;
+    }
+    const bool is_allowed = (*best)["AllowsVolumes"].flag();
+    for (const compose::NodePath& one : added) {
+        if (!one.local.empty() && path_has_files(one.local) &&
+            std::ranges::count((*best)["Paths"].list(), Value(one.path)) == 0) {
+            return failure(
+                "the job mounts {} from its node, but no node that allows host paths has it: {}",
+                one.path,
+                is_allowed ? "copy it to node " + (*best)["NodeName"].text() +
+                                 ", or allow host paths on the node that has it"
+                           : "run nomad-lite cluster settings set docker.volumes=true"
+            );
         }
     }
-    return out;
+    return is_allowed ? (*best)["NodeName"].text() : current;
 }
 
 }  // namespace nl::cli

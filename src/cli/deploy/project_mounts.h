@@ -1,18 +1,22 @@
 #pragma once
-// Keeps the data of containers that mount directories of the project.
+// Keeps the data of containers that mount paths of the project.
 
 #include "cli/context.h"
-#include "cli/deploy/deploy_output.h"
-#include "compose/services/settings.h"
+#include "compose/import.h"
 
 #include <string>
+#include <vector>
 
 namespace nl::cli {
 
 /// Checks whether `volume` can replace the subdirectory `path` of the project. `registered` is the
-/// job that runs now, or null.
+/// job that runs now, or null, and `mounted_checkout` the checkout whose paths it mounts, if any.
 compose::DirectoryUse inspect_mounted_directory(
-    const std::string& directory, const std::string& path, const std::string& volume, Doc registered
+    const std::string& directory,
+    const std::string& mounted_checkout,
+    const std::string& path,
+    const std::string& volume,
+    Doc registered
 );
 
 /// Fails if the job mounts a path of a checkout that the git hook is about to delete.
@@ -20,16 +24,19 @@ Result<void> check_mounts_outlive_push(
     const Context& context, const std::string& directory, Doc job
 );
 
-/// Packs the directories that the job's `populate_volumes` options name. Removes their variables
-/// from `placeholders`, and returns the values of those variables.
-Result<StringMap> pack_volume_files(
-    const Context& context,
+/// Fails if the job mounts a path of another checkout, and the files of this one differ.
+Result<void> check_mounted_checkout(
+    const Context& context, const std::vector<compose::NodePath>& paths
+);
+
+/// Returns the name of the node to which the groups that mount `paths` are bound, which is
+/// `current` unless that is empty. Fails if the node lacks a path that has files in the project.
+Result<std::string> choose_node_for_paths(
     Api& api,
-    const std::string& directory,
-    const std::string& name,
-    Doc job,
+    const std::string& job,
+    const std::vector<compose::NodePath>& paths,
     Doc registered,
-    StringMap& placeholders
+    const std::string& current
 );
 
 }  // namespace nl::cli

@@ -20,18 +20,7 @@ std::string project_id_in(std::string_view text) {
 }
 
 std::string registered_project_id(Api& api, Doc job) {
-    // Versions from scaling or stopping may have no source.
-    constexpr std::int64_t kVersionsSearched = 6;
-    const std::int64_t newest = job.is_null() ? -1 : job["Version"].integer();
-    for (std::int64_t version = newest; version >= 0 && newest - version < kVersionsSearched;
-         --version) {
-        if (const auto found = api.get(
-                {"job", job["ID"].text(), "submission"}, {{"version", std::to_string(version)}}
-            )) {
-            return project_id_in(Doc(*found)["Source"].text());
-        }
-    }
-    return "";
+    return project_id_in(registered_source(api, job));
 }
 
 bool publishes_any_host(Doc job, const std::vector<std::string>& hosts) {
@@ -70,6 +59,21 @@ std::string contested_host(Doc service, Doc instance) {
 }
 
 }  // namespace
+
+std::string registered_source(Api& api, Doc job) {
+    // Versions from scaling or stopping may have no source.
+    constexpr std::int64_t kVersionsSearched = 6;
+    const std::int64_t newest = job.is_null() ? -1 : job["Version"].integer();
+    for (std::int64_t version = newest; version >= 0 && newest - version < kVersionsSearched;
+         --version) {
+        if (const auto found = api.get(
+                {"job", job["ID"].text(), "submission"}, {{"version", std::to_string(version)}}
+            )) {
+            return Doc(*found)["Source"].text();
+        }
+    }
+    return "";
+}
 
 std::string git_output(const std::string& directory, std::vector<std::string> arguments) {
     const std::string program = io::find_program("git");

@@ -37,5 +37,7 @@ void label_with_commit(
 
 /// Returns the tasks of all groups.
 std::vector<Doc> tasks_of_job(Doc job);
+/// Returns the job file from which the registered `job` was submitted; empty if it is not known.
+std::string registered_source(Api& api, Doc job);
 
 }  // namespace nl::cli

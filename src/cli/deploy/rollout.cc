@@ -161,6 +161,17 @@ private:
                    (any_is("blocked") ||
                     (is_idle && allocs_.empty() && one["ID"].text() == deployed_.evaluation));
         });
+        // The rest of a batch job waits in the queue for the items that have started.
+        if (is_idle && unplaced != evaluations.end() && Doc(job_)["Type"].text() == "batch" &&
+            !allocs_.empty()) {
+            print_progress(
+                context_,
+                fmt::format(
+                    "{}: {} started, the others wait in the queue.", title(), allocs_.size()
+                )
+            );
+            return true;
+        }
         if (has_lasted("unplaced", unplaced != evaluations.end(), kRolloutGracePeriod)) {
             return no_place(why_unplaced(Doc(*unplaced)["FailedTGAllocs"]));
         }
@@ -585,6 +596,15 @@ Result<void> check_still_running(Api& api, Doc job) {
                 id
             );
         }
+    }
+    // An allocation counts as running between the crashes of its task.
+    const Value verdict = api.get({"job", id, "verdict"}).value_or(Value());
+    if (job["Type"].text() == "service" && Doc(verdict)["Word"].text() == "failing") {
+        return failure(
+            "job {0} is failing: {1}. More: nomad-lite explain {0}",
+            id,
+            Doc(verdict)["Reason"].text()
+        );
     }
     return {};
 }

@@ -26,7 +26,7 @@ std::optional<RunningVersion> running_version(
     Api& api, const std::string& job, std::optional<std::int64_t> except = {}
 );
 
-/// Fails if a group of an unchanged service job has no running, healthy instance.
+/// Fails if a group of an unchanged service job has no running, healthy instance, or crashes.
 Result<void> check_still_running(Api& api, Doc job);
 
 /// Waits for the version to become healthy and prints the result. Errors: ResourceExhausted if it

@@ -3,8 +3,10 @@
 #include "base/bytes.h"
 #include "base/strings.h"
 #include "cli/deploy/deploy_output.h"
+#include "cli/deploy/engine_query.h"
 #include "cli/follow/failure.h"
 #include "detect/application.h"
+#include "drivers/engine/options/container_network.h"
 #include "io/entropy.h"
 
 #include <algorithm>
@@ -188,6 +190,7 @@ Value::Map one_off_job(
     const GroupTask& source,
     const std::string& id,
     const std::string& node,
+    const std::string& network_name,
     const std::vector<std::string>& argv
 ) {
     Value::Map group = select_fields(source.group, {"Name", "Meta"});
@@ -207,7 +210,13 @@ Value::Map one_off_job(
         }
     }
     group["Volumes"] = std::move(volumes);
-    group["Tasks"] = Value::List{Value(one_off_task(source.task, parent["ID"].text(), argv))};
+    Value task = one_off_task(source.task, parent["ID"].text(), argv);
+    if (!network_name.empty()) {
+        member_object(task, "Config")["network_mode"] = network_name;
+        // The command must not receive the calls to its service.
+        member_object(task, "Config").erase("network_aliases");
+    }
+    group["Tasks"] = Value::List(1, task);
     group["RestartPolicy"] = Value::Map{{"Attempts", 0}, {"Mode", "fail"}};
     group["ReschedulePolicy"] = Value::Map{{"Attempts", 0}, {"Unlimited", false}};
     group["EphemeralDisk"] = select_fields(source.group["EphemeralDisk"], {"SizeMB"});
@@ -257,11 +266,12 @@ public:
             node_with_group_data(api_, parent["ID"].text(), source.group),
             "cannot find the node with the job's volumes"
         );
+        const std::string network = join_tasks_network(parent["ID"].text(), source);
         NL_TRY_VOID_OR(
             api_.put(
                 {"jobs"},
                 {{"parent", parent["ID"].text()}},
-                Value::Map{{"Job", one_off_job(parent, source, id_, node_, argv)}}
+                Value::Map{{"Job", one_off_job(parent, source, id_, node_, network, argv)}}
             ),
             "failed to register the job {}",
             id_
@@ -290,6 +300,26 @@ public:
     }
 
 private:
+    /// Tasks with network_mode "tasks" reach each other only on their allocation's network. Selects
+    /// the node of a running one and returns that network's name; empty if there is none.
+    std::string join_tasks_network(const std::string& job, const GroupTask& source) {
+        if (source.task["Config"]["network_mode"].text() != "tasks") {
+            return "";
+        }
+        const Value allocs = api_.get({"job", job, "allocations"}).value_or(Value());
+        for (const Doc alloc : Doc(allocs).list()) {
+            const auto id = Uuid::parse(alloc["ID"].text());
+            if (id && alloc["TaskGroup"].text() == source.group["Name"].text() &&
+                alloc["ClientStatus"].text() == "running" &&
+                alloc["DesiredStatus"].text() == "run" &&
+                (node_.empty() || node_ == alloc["NodeID"].text())) {
+                node_ = alloc["NodeID"].text();
+                return drivers::tasks_network_of(*id);
+            }
+        }
+        return "";
+    }
+
     /// Stops the job, so that the command does not run later without the user's knowledge.
     std::unexpected<Error> cancel(const std::string& why) {
         static_cast<void>(api_.remove({"job", id_}));
@@ -441,6 +471,7 @@ void add_job_run_once_commands(Registry& registry) {
     registry.add("job run-once", "Run one command with a job's image and secrets", run_job_once)
         .usage("[options] <job> <command> [<argument> ...]")
         .arguments(2, kManyArguments, "at least two arguments: <job> <command>")
+        .runs_a_program()
         .help(
             "Runs a command in a new allocation that has the image, environment, secrets and "
             "volumes of one\n"

@@ -8,14 +8,11 @@
 namespace nl::cli {
 namespace {
 
-Result<Value> read_job_variable(Api& api, const std::string& job) {
-    auto variable = api.get(variable_path("nomad/jobs/" + job));
+Result<Value> read_variable_or_null(Api& api, const std::string& path) {
+    auto variable = api.get(variable_path(path));
     if (!variable && variable.error().code != ErrorCode::NotFound) {
         return fail(
-            variable.error().code,
-            "cannot read the variable nomad/jobs/{}: {}",
-            job,
-            variable.error().message
+            variable.error().code, "cannot read the variable {}: {}", path, variable.error().message
         );
     }
     return std::move(variable).value_or(Value());
@@ -32,36 +29,30 @@ StringMap job_variable_items(Doc variable) {
 }  // namespace
 
 Result<StringMap> read_job_secrets(Api& api, const std::string& job) {
-    NL_TRY(const Value variable, read_job_variable(api, job));
+    NL_TRY(const Value variable, read_variable_or_null(api, "nomad/jobs/" + job));
     return job_variable_items(variable);
 }
 
-Result<StringMap> add_job_secrets(
-    const Context& context, Api& api, const std::string& job, const StringMap& items
+Result<std::int64_t> update_variable(
+    Api& api,
+    const std::string& path,
+    const std::function<StringMap(const StringMap& items, bool was_modified)>& change
 ) {
-    const std::string path = "nomad/jobs/" + job;
     for (int attempt = 0; attempt < kMergeTries; ++attempt) {
-        NL_TRY(const Value before, read_job_variable(api, job));
-        StringMap all = job_variable_items(before);
-        std::vector<std::string> added;
-        for (const auto& item : items) {
-            if (all.insert(item).second) {
-                added.push_back(item.first);
-            }
-        }
-        if (added.empty()) {
-            return all;
+        NL_TRY(const Value before, read_variable_or_null(api, path));
+        const std::int64_t index = Doc(before)["ModifyIndex"].integer();
+        const StringMap items = job_variable_items(before);
+        const StringMap changed = change(items, index != Doc(before)["CreateIndex"].integer());
+        if (changed == items) {
+            return index;
         }
         const auto written = api.put(
             variable_path(path),
-            {{"cas", Doc(before)["ModifyIndex"].integer_text()}},
-            Value::Map{{"Path", path}, {"Items", Value::Map(all.begin(), all.end())}}
+            {{"cas", std::to_string(index)}},
+            Value::Map{{"Path", path}, {"Items", Value::Map(changed.begin(), changed.end())}}
         );
         if (written) {
-            print_progress(
-                context, fmt::format("Stored {} in the variable {}.", fmt::join(added, ", "), path)
-            );
-            return all;
+            return Doc(*written)["ModifyIndex"].integer();
         }
         if (written.error().code != ErrorCode::Conflict) {
             return failure("cannot write the variable {}: {}", path, written.error().message);
@@ -72,6 +63,30 @@ Result<StringMap> add_job_secrets(
         path,
         kMergeTries
     );
+}
+
+Result<StringMap> add_job_secrets(
+    const Context& context, Api& api, const std::string& job, const StringMap& items
+) {
+    const std::string path = "nomad/jobs/" + job;
+    StringMap all;
+    std::vector<std::string> added;
+    NL_TRY_VOID(update_variable(api, path, [&](const StringMap& stored, bool) {
+        all = stored;
+        added.clear();
+        for (const auto& item : items) {
+            if (all.insert(item).second) {
+                added.push_back(item.first);
+            }
+        }
+        return all;
+    }));
+    if (!added.empty()) {
+        print_progress(
+            context, fmt::format("Stored {} in the variable {}.", fmt::join(added, ", "), path)
+        );
+    }
+    return all;
 }
 
 std::string generate_secret() {

@@ -1,14 +1,24 @@
 #pragma once
-// Stores generated and imported secrets in a job's variable, without ever replacing an item.
+// Stores generated and imported secrets in a job's variable.
 
 #include "cli/context.h"
 
+#include <cstdint>
+#include <functional>
 #include <string>
 
 namespace nl::cli {
 
 /// Returns the items of nomad/jobs/JOB; empty if the variable does not exist.
 Result<StringMap> read_job_secrets(Api& api, const std::string& job);
+/// Replaces the items of the variable at `path` with what `change` makes of them, and repeats that
+/// after a concurrent write. `was_modified` is true if the variable was written more than once.
+/// Returns the variable's index.
+Result<std::int64_t> update_variable(
+    Api& api,
+    const std::string& path,
+    const std::function<StringMap(const StringMap& items, bool was_modified)>& change
+);
 /// Adds the `items` that the variable lacks, prints their names, and returns all its items.
 Result<StringMap> add_job_secrets(
     const Context& context, Api& api, const std::string& job, const StringMap& items

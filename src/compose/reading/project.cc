@@ -151,6 +151,7 @@ private:
                 one.kind = Node::Kind::Text;
                 one.text = *value;
                 record(one.name, value);
+                project_.interpolated_texts.insert(*value);
                 NL_TRY_VOID(count_expansion(value->size(), one.place));
             }
         }
@@ -162,8 +163,11 @@ private:
         const Lookup& variables
     ) {
         if (node.text.find('$') != std::string::npos) {
+            bool has_value = false;
             const auto recorded = [&](std::string_view name) {
-                return record(name, variables(name));
+                auto value = record(name, variables(name));
+                has_value = has_value || !value.value_or("").empty();
+                return value;
             };
             auto text = interpolate(node.text, recorded, [&](std::string_view name) {
                 if (unset_.emplace(name).second) {
@@ -180,6 +184,9 @@ private:
             }
             NL_TRY_VOID(count_expansion(text->size(), node.place));
             node.text = std::move(*text);
+            if (has_value) {
+                project_.interpolated_texts.insert(node.text);
+            }
         }
         for (Node& item : node.items) {
             NL_TRY_VOID(fill_in(item, variables));
@@ -367,8 +374,11 @@ Result<Project> load_project(const Request& request, const World& world, Notes& 
     out.name = name_of(request, files, settings.variables, absolute(world, directory));
     out.profiles = std::move(settings.profiles);
     out.variables = [name = out.name,
-                     all = std::move(settings.variables)](std::string_view wanted) {
-        return wanted == "COMPOSE_PROJECT_NAME" ? std::optional(name) : all(wanted);
+                     all = std::move(settings.variables),
+                     remembered = request.deploy ? request.deploy->remembered_variable
+                                                 : Lookup()](std::string_view wanted) {
+        auto value = wanted == "COMPOSE_PROJECT_NAME" ? std::optional(name) : all(wanted);
+        return value || !remembered ? value : remembered(wanted);
     };
     out.root = map_node("", {});
     for (Loader::Parsed& file : files) {

@@ -30,6 +30,8 @@ struct Project {
     Lookup variables;
     /// The names and non-empty values of the variables that the files use.
     std::set<std::pair<std::string, std::string>> substitutions;
+    /// The texts of the files that contain such a value.
+    std::set<std::string, std::less<>> interpolated_texts;
     /// An index of the project's services. It points into `root`, so a project may be moved but not
     /// copied.
     ServiceIndex services;

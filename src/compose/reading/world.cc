@@ -12,4 +12,12 @@ Result<std::string> read_text(const World& world, const std::string& path) {
     return hcl::user_text(std::move(*bytes), path == "-" ? "stdin" : path);
 }
 
+Result<std::string> read_env_text(const World& world, const std::string& path) {
+    NL_TRY(std::string text, read_text(world, path));
+    if (world.on_env_file) {
+        world.on_env_file(path, text);
+    }
+    return text;
+}
+
 }  // namespace nl::compose

@@ -28,9 +28,13 @@ struct World {
     /// Absolute paths of the caller's working directory and home directory.
     std::string working_directory;
     std::string home_directory;
+    /// Receives each env file that is read. May be empty.
+    std::function<void(const std::string& path, const std::string& text)> on_env_file{};
 };
 
 /// Reads a text file and decodes it to UTF-8. Errors include the file's name.
 Result<std::string> read_text(const World& world, const std::string& path);
+/// Does the same for an env file, and reports it to World::on_env_file.
+Result<std::string> read_env_text(const World& world, const std::string& path);
 
 }  // namespace nl::compose

@@ -1,6 +1,7 @@
 #include "compose/services/mounts.h"
 
 #include "base/strings.h"
+#include "compose/env_secrets.h"
 #include "compose/reading/merge.h"
 #include "compose/services/order.h"
 #include "compose/services/project_volumes.h"
@@ -30,6 +31,10 @@ struct Mount {
     bool read_only{};
     /// The node that may specify the file's uid, gid and mode.
     const Node* owner{};
+    /// The service that declares the mount, which differs for volumes_from.
+    const Node* service{};
+    /// True if the image of that service has a VOLUME at the target.
+    bool is_in_image{};
 };
 
 bool is_path(std::string_view source) {
@@ -152,6 +157,7 @@ public:
     void add() {
         std::vector<Mount> all;
         collect(service_, all);
+        add_image_volumes(service_, all);
         for (const Mount& mount : all) {
             add(mount, all);
         }
@@ -176,6 +182,7 @@ private:
         if (const Node* volumes = service.find("volumes")) {
             for (const Node& one : volumes->items) {
                 to.push_back(one.kind == Node::Kind::Map ? mount_of(one) : mount_of_text(one));
+                to.back().service = &service;
             }
         }
         const Node* others = &service == &service_ ? service.find("volumes_from") : nullptr;
@@ -199,9 +206,65 @@ private:
             }
             const std::size_t own = to.size();
             collect(*other, to);
+            add_image_volumes(*other, to);
             for (std::size_t i = own; i < to.size() && one.text.ends_with(":ro"); ++i) {
                 to[i].read_only = true;
             }
+        }
+    }
+
+    /// Docker gives each VOLUME at which nothing is mounted an anonymous volume.
+    void add_image_volumes(const Node& service, std::vector<Mount>& to) const {
+        if (draft_.deployment == nullptr ||
+            !draft_.deployment->image_volumes.contains(service.name)) {
+            return;
+        }
+        const Node* tmpfs = service.find("tmpfs");
+        for (const std::string& path : draft_.deployment->image_volumes.at(service.name)) {
+            const auto is_there = [&](std::string_view target) {
+                return strings::clean_path(target.substr(0, target.find(':'))) == path;
+            };
+            if (const auto same = std::ranges::find_if(to, is_there, &Mount::target);
+                same != to.end()) {
+                same->is_in_image = true;
+            } else if (tmpfs == nullptr ||
+                       std::ranges::none_of(tmpfs->items, is_there, &Node::text)) {
+                Mount& mount = to.emplace_back();
+                mount.node = mount.service = &service;
+                mount.type = "volume";
+                mount.target = path;
+                mount.is_in_image = true;
+            }
+        }
+    }
+
+    void add_anonymous_volume(const Mount& mount, const std::vector<Mount>& all) {
+        const std::string& service = mount.service->name;
+        const bool is_nested = std::ranges::any_of(all, [&](const Mount& other) {
+            return other.target != mount.target && mount.target.starts_with(other.target + "/");
+        });
+        // Replicas would each need a volume of their own.
+        const bool can_be_kept =
+            draft_.deployment != nullptr && task_of(draft_.project, service) == service;
+        if (is_nested && !mount.is_in_image) {
+            // The anonymous volume keeps a parent mount from hiding the image's files at this path.
+            draft_.needs.volumes = true;
+            HclBody& block = mounts_.block("mount");
+            block.set_text("type", "volume");
+            block.set_text("target", mount.target);
+        } else if (can_be_kept) {
+            const std::string target = strings::clean_path(mount.target);
+            const std::string label = anonymous_volume_label(service, target);
+            draft_.volumes[label] = {draft_.project.name + "_" + label};
+            add_volume_mount(task_, label, target, mount.read_only);
+        } else {
+            draft_.note(
+                *mount.node,
+                "{}: data written to {} is deleted with the container: give the volume a name to "
+                "keep it",
+                service_.name,
+                mount.target
+            );
         }
     }
 
@@ -225,23 +288,8 @@ private:
             );
         } else if (!mount.source.empty()) {
             add_volume(mount);
-        } else if (std::ranges::any_of(all, [&](const Mount& other) {
-                       return other.target != mount.target &&
-                              mount.target.starts_with(other.target + "/");
-                   })) {
-            // The anonymous volume keeps a parent mount from hiding the image's files at this path.
-            draft_.needs.volumes = true;
-            HclBody& block = mounts_.block("mount");
-            block.set_text("type", "volume");
-            block.set_text("target", mount.target);
         } else {
-            draft_.note(
-                *mount.node,
-                "{}: data written to {} is deleted with the container: give the volume a name to "
-                "keep it",
-                service_.name,
-                mount.target
-            );
+            add_anonymous_volume(mount, all);
         }
     }
 
@@ -375,12 +423,29 @@ private:
         return true;
     }
 
+    /// Data stays where it is when the project is deployed from another checkout.
+    std::string path_on_node(const std::string& path) const {
+        const World& world = draft_.world;
+        if (draft_.deployment == nullptr || draft_.deployment->mounted_checkout.empty()) {
+            return absolute(world, path);
+        }
+        const std::string prefix = world.working_directory + "/";
+        return joined_path(
+            world,
+            draft_.deployment->mounted_checkout,
+            path.starts_with(prefix) ? path.substr(prefix.size()) : path
+        );
+    }
+
     void add_bind(const Mount& mount) {
         const std::string path = draft_.path(*mount.node, mount.source);
         // "${PWD}/nginx.conf" is a file of the project, too.
         const std::string directory = absolute(draft_.world, draft_.path(*mount.node, "."));
         const bool is_own = !mount.source.starts_with('/') || path.starts_with(directory + "/");
         const PathKind kind = is_own ? draft_.world.inspect(path) : PathKind::Other;
+        if (kind == PathKind::Nothing) {
+            draft_.missing_paths.push_back(path);
+        }
         if ((kind == PathKind::File || kind == PathKind::Program) &&
             embed_file(mount, path, kind)) {
             return;
@@ -392,7 +457,9 @@ private:
         if (kind == PathKind::Directory && mount.read_only && embed_directory(mount, path)) {
             return;
         }
-        const std::string there = absolute(draft_.world, path);
+        const std::string local = absolute(draft_.world, path);
+        const std::string there = is_own ? path_on_node(path) : local;
+        draft_.node_paths.push_back({there, is_own ? local : "", !mount.read_only});
         draft_.needs.volumes = true;
         if (exposes_engine_socket(there, mount.read_only)) {
             draft_.needs.privileged = true;
@@ -401,6 +468,8 @@ private:
             draft_.note(
                 *mount.node, "{}: {} must exist on the node that runs the job", service_.name, there
             );
+        }
+        if (is_own && draft_.deployment == nullptr) {
             draft_.notes.add(
                 {},
                 "with several nodes, pin the job to the one that has its files: constraint {{ "
@@ -478,19 +547,11 @@ private:
             return false;
         }
         std::optional<std::string> volume;
-        if (draft_.deployment != nullptr && is_mounted_writable(path, bind_uses())) {
-            volume = volume_for_file(draft_, *mount.node, path, bind_uses());
+        if (is_mounted_writable(path, bind_uses())) {
+            volume = volume_for_file(draft_, *mount.node, path);
             if (!volume) {
                 return false;
             }
-        } else if (!mount.read_only) {
-            draft_.note(
-                *mount.node,
-                "{}: each version gets a new copy of {}, and what the container writes to it "
-                "is lost; mount its directory to keep that, or add :ro",
-                service_.name,
-                path
-            );
         }
         const std::string local = place_for(path, "local");
         HclBody& block = add_template(fmt::format("file({})", hcl_raw_text(path)), hcl_text(local));
@@ -704,6 +765,7 @@ private:
         const std::string data =
             fmt::format("{{{{ with nomadVar \"{}\" }}}}{{{{ .{} }}}}{{{{ end }}}}", where, item);
         HclBody& block = add_template(hcl_raw_text(data), hcl_text(local));
+        set_change_mode(draft_, service_, block);
         set_owner(block, used);
         volumes_.push_back(fmt::format("{}:{}:ro", local, target));
     }

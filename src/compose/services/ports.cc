@@ -131,7 +131,7 @@ private:
                 written.host,
                 inside->first
             );
-            if (draft_.spread) {
+            if (draft_.is_swarm) {
                 return;
             }
         }

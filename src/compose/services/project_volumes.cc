@@ -2,6 +2,8 @@
 
 #include "base/bytes.h"
 #include "base/letters.h"
+#include "base/strings.h"
+#include "model/anonymous_volumes.h"
 
 #include <algorithm>
 
@@ -60,10 +62,14 @@ std::string conflict_of_mounts(
         }
     }
     // The files would belong to the user of whichever container starts first.
-    return services.size() > 1 && (has_files || draft.spread) ? "several services share it" : "";
+    return services.size() > 1 && has_files ? "several services share it" : "";
 }
 
 }  // namespace
+
+std::string anonymous_volume_label(const std::string& service, const std::string& target) {
+    return path_label(strings::trim_right(model::kAnonymousVolumeLabel, "-"), service + target);
+}
 
 bool is_mounted_writable(const std::string& path, const std::vector<BindUse>& uses) {
     return std::ranges::any_of(uses, [&](const BindUse& use) {
@@ -72,23 +78,16 @@ bool is_mounted_writable(const std::string& path, const std::vector<BindUse>& us
 }
 
 std::optional<std::string> volume_for_file(
-    Draft& draft, const Node& mount, const std::string& path, const std::vector<BindUse>& uses
+    Draft& draft, const Node& mount, const std::string& path
 ) {
     std::string label = path_label("file", path);
-    std::set<const Node*> services;
-    for (const BindUse& use : uses) {
-        if (use.path == path) {
-            services.insert(use.service);
-        }
-    }
     const Node* named = draft.project.root.find("volumes");
-    const bool is_taken = named != nullptr && named->find(label) != nullptr;
-    if (is_taken || (draft.spread && services.size() > 1)) {
+    if (named != nullptr && named->find(label) != nullptr) {
         draft.note(
             mount,
-            "{} does not become a volume, because {}",
+            "{} does not become a volume, because the project already has a volume {}",
             path,
-            is_taken ? "the project already has a volume " + label : "several services share it"
+            label
         );
         return std::nullopt;
     }
@@ -129,7 +128,7 @@ std::optional<ProjectVolume> volume_for_directory(
     const Node* named = draft.project.root.find("volumes");
     const std::string source = draft.project.name + "_" + volume.label;
     const auto& inspect = draft.deployment->inspect_directory;
-    DirectoryUse use = inspect ? inspect(draft.project.name, path, source) : DirectoryUse();
+    DirectoryUse use = inspect ? inspect(path, source) : DirectoryUse();
     std::string obstacle = conflict_of_mounts(draft, path, uses, volume.has_files);
     if (named != nullptr && named->find(volume.label) != nullptr) {
         obstacle = fmt::format("the project already has a volume {}", volume.label);
@@ -139,9 +138,9 @@ std::optional<ProjectVolume> volume_for_directory(
     } else if (obstacle.empty()) {
         obstacle = use.obstacle;
     }
-    if (!obstacle.empty() && use.has_volume) {
+    if (use.has_volume) {
         // The job stays with its data, whatever has happened to the local directory.
-        volume.has_files = false;
+        volume.has_files = use.has_files || (volume.has_files && obstacle.empty());
     } else if (!obstacle.empty()) {
         draft.note(mount, "{} does not become a volume, because {}", path, obstacle);
         return std::nullopt;
@@ -151,8 +150,8 @@ std::optional<ProjectVolume> volume_for_directory(
         "{} becomes the volume {}{}",
         path,
         source,
-        volume.has_files ? ", which receives the directory's files only once; mount it with :ro "
-                           "if every version should bring its own"
+        volume.has_files ? ", which receives the directory's files and your later edits; mount it "
+                           "with :ro if no container writes to it"
                          : ""
     );
     return volume;

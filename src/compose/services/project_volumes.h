@@ -32,8 +32,10 @@ std::optional<ProjectVolume> volume_for_directory(
 );
 /// Does the same for a file whose text the job includes. Returns the volume's label.
 std::optional<std::string> volume_for_file(
-    Draft& draft, const Node& mount, const std::string& path, const std::vector<BindUse>& uses
+    Draft& draft, const Node& mount, const std::string& path
 );
+/// Returns the label of the volume that stands for a service's anonymous volume at `target`.
+std::string anonymous_volume_label(const std::string& service, const std::string& target);
 /// Returns true if any service may write to `path`.
 bool is_mounted_writable(const std::string& path, const std::vector<BindUse>& uses);
 

@@ -315,7 +315,9 @@ private:
         }
         draft_.needs.privileged = draft_.needs.privileged || is_true(service_.find("privileged"));
         for (const Option& option : kLists) {
-            config.set_list(option.to, texts_of(service_.find(option.from)));
+            if (!draft_.spread || !std::string_view(option.from).starts_with("dns")) {
+                config.set_list(option.to, texts_of(service_.find(option.from)));
+            }
         }
         std::vector<std::string> hosts;
         for (const auto& [name, address] : hosts_of(service_)) {
@@ -324,7 +326,10 @@ private:
             }
         }
         config.set_list("extra_hosts", hosts);
-        add_resolvers(config);
+        // Other resolvers would not know the names of the private network.
+        if (!draft_.spread) {
+            add_resolvers(config);
+        }
         for (const std::string& capability : texts_of(service_.find("cap_add"))) {
             std::string name = lower_case(capability);
             name = name.starts_with("cap_") ? name.substr(4) : name;
@@ -457,7 +462,7 @@ private:
                     path
                 );
             }
-            NL_TRY(const std::string text, read_text(draft_.world, path));
+            NL_TRY(const std::string text, read_env_text(draft_.world, path));
             const auto on_unset = [&](int line, std::string_view name) {
                 note_unset(draft_.notes, path, line, name);
             };
@@ -526,15 +531,30 @@ private:
         for (const std::string& alias : aliases()) {
             names.insert(catalogue_name(alias));
         }
-        for (const std::string& name : names) {
+        const auto add_name = [&](const std::string& name) -> HclBody& {
             HclBody& service = add_registration(task, name);
+            // `allow` would close the ports on the node, too.
             if (draft_.ports.empty()) {
                 service.set_list("allow", {"job:" + draft_.project.name});
             }
-            HclBody repeated;
-            NL_TRY_VOID(add_health(task, name == *names.begin() ? config : repeated, &service));
+            return service;
+        };
+        for (const std::string& name : names) {
+            HclBody& service = add_name(name);
+            if (HclBody repeated; draft_.is_swarm) {
+                NL_TRY_VOID(add_health(task, name == *names.begin() ? config : repeated, &service));
+            }
         }
-        return {};
+        if (draft_.is_swarm) {
+            return {};
+        }
+        // Compose lets a service be called before it is healthy, and its check may depend on that.
+        return add_health(
+            task,
+            config,
+            has_healthcheck(service_) ? &add_name(catalogue_name(service_.name + "-check"))
+                                      : nullptr
+        );
     }
 
     static HclBody& add_registration(HclBody& task, const std::string& name) {

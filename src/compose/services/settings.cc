@@ -100,7 +100,7 @@ Result<Lookup> with_env_files(
         return value || at == known->end() ? value : std::optional(at->second);
     };
     for (const std::string& path : paths) {
-        NL_TRY(const std::string text, read_text(world, path));
+        NL_TRY(const std::string text, read_env_text(world, path));
         NL_TRY(const auto entries, read_env_file(text, path, all, [&](int line, auto name) {
                    note_unset(notes, path, line, name);
                }));

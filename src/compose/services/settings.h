@@ -9,7 +9,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -19,6 +21,8 @@ namespace nl::compose {
 struct DirectoryUse {
     /// True if the registered job already keeps the directory's data in the volume.
     bool has_volume{};
+    /// True if that job also brings files of the directory.
+    bool has_files{};
     /// Why the directory cannot populate a volume; empty if it can.
     std::string obstacle{};
 };
@@ -38,9 +42,19 @@ struct Deployment {
     std::vector<std::int64_t> balancer_ports{};
     /// Looks up a writable directory, given relative to the project, and the volume that would
     /// replace it. Without this function, every directory may become a volume.
-    std::function<
-        DirectoryUse(const std::string& job, const std::string& path, const std::string& volume)>
+    std::function<DirectoryUse(const std::string& path, const std::string& volume)>
         inspect_directory{};
+    /// Gives each service its own group, as Request::spread does, but keeps Compose's behavior
+    /// where Swarm's differs.
+    bool separates_services{};
+    /// The paths that the image of each service declares with VOLUME.
+    std::map<std::string, std::set<std::string>> image_volumes{};
+    /// The checkout whose paths the nodes mount; empty for the working directory.
+    std::string mounted_checkout{};
+    /// The name of the node that has the mounted paths; empty if any node will do.
+    std::string node{};
+    /// Looks up a variable that neither the environment nor an env file sets. May be empty.
+    Lookup remembered_variable{};
 };
 
 struct Request {

@@ -1,23 +1,27 @@
 #include "compose/services/spread.h"
 
+#include <algorithm>
+
 namespace nl::compose {
 
 Result<Step> separate_step(Draft& draft, const Step& step) {
     const Node& service = *step.service;
+    const auto unsupported = [&](std::string_view setting) {
+        return draft.input_error(
+            service,
+            "{}: {} needs all services in one group; remove it, or pass -spread=false",
+            service.name,
+            setting
+        );
+    };
     for (const std::string_view key : {"network_mode", "pid", "ipc"}) {
         const std::string mode = service.text_at(key);
         if (mode.contains(':') || (key == "network_mode" && (mode == "host" || mode == "none"))) {
-            return draft.input_error(
-                service,
-                "{}: -spread does not support {}: {}; remove it, or omit -spread",
-                service.name,
-                key,
-                mode
-            );
+            return unsupported(fmt::format("{}: {}", key, mode));
         }
     }
-    for (const char* key : {"hostname", "dns", "dns_search", "dns_opt"}) {
-        if (const Node* setting = service.find(key)) {
+    for (const char* key : {"dns", "dns_search", "dns_opt"}) {
+        if (const Node* setting = service.find(key); setting != nullptr && draft.is_swarm) {
             draft.note(
                 *setting,
                 "{}: {} has no effect with -spread; set it in the group's network block",
@@ -26,26 +30,26 @@ Result<Step> separate_step(Draft& draft, const Step& step) {
             );
         }
     }
-    // Swarm restarts a service after any exit.
-    return Step{.service = step.service, .ends = step.ends, .restarts = !step.ends};
-}
-
-Result<void> check_separate_resources(
-    Draft& draft, const Step& step, std::map<std::string, std::string>& users
-) {
-    const Node& service = *step.service;
-    for (const auto& [label, volume] : draft.volumes) {
-        if (const auto [user, is_first] = users.emplace(label, service.name);
-            !is_first || step.replicas > 1) {
-            return draft.input_error(
-                service,
-                "{} shares the volume {} with {}, but a volume is on one node; omit -spread",
-                service.name,
-                label,
-                is_first ? "its replicas" : user->second
-            );
+    // These apply to a network namespace that the engine creates.
+    for (const char* key : {"dns", "dns_search", "dns_opt", "mac_address", "sysctls"}) {
+        if (service.find(key) != nullptr && !draft.is_swarm) {
+            return unsupported(key);
         }
     }
+    const Node* hosts = service.find("extra_hosts");
+    if (hosts != nullptr && !draft.is_swarm &&
+        std::ranges::any_of(hosts->items, [](const Node& one) {
+            return one.text.ends_with("host-gateway");
+        })) {
+        return unsupported("host-gateway");
+    }
+    // Swarm restarts a service after any exit.
+    const bool restarts = !step.ends && (draft.is_swarm || step.restarts);
+    return Step{.service = step.service, .ends = step.ends, .restarts = restarts};
+}
+
+void note_static_ports(Draft& draft, const Step& step) {
+    const Node& service = *step.service;
     for (const PublishedPort& port : draft.ports) {
         if (port.host > 0 && step.replicas > 1) {
             draft.note(
@@ -58,7 +62,6 @@ Result<void> check_separate_resources(
             );
         }
     }
-    return {};
 }
 
 }  // namespace nl::compose

@@ -1,5 +1,5 @@
 #pragma once
-// Checks that a service can run in a group of its own (Request::spread).
+// Checks that a service can run in a group of its own (Draft::spread).
 
 #include "compose/services/order.h"
 
@@ -9,10 +9,7 @@ namespace nl::compose {
 /// service must share a node with another.
 Result<Step> separate_step(Draft& draft, const Step& step);
 
-/// Call once the draft has the service's ports and volumes. `users` maps the volumes of earlier
-/// services to their names. Errors: InvalidArgument if several allocations would use one volume.
-Result<void> check_separate_resources(
-    Draft& draft, const Step& step, std::map<std::string, std::string>& users
-);
+/// Call once the draft has the service's ports.
+void note_static_ports(Draft& draft, const Step& step);
 
 }  // namespace nl::compose

@@ -1,6 +1,7 @@
 """Tests `deploy` without a container engine: sites, programs, schedules, previews, the git hook and invalid input."""
 
 import os
+import re
 import shutil
 import subprocess
 import time
@@ -310,15 +311,50 @@ def test_generated_files_follow_flags_and_source_until_they_are_edited(agent, tm
     assert "now looks like a site" in generate() and '"static"' not in job.read_text()
 
 
-def test_a_compose_project_is_converted_again_only_where_it_was_converted(agent, tmp_path):
+def test_a_compose_project_is_converted_in_every_checkout(agent, tmp_path):
     compose = "services:\n  web:\n    image: web:${TAG}\n    environment: {MODE: one}\n"
-    app = write(tmp_path / "follows", {"compose.yaml": compose})
+    app = write(tmp_path / "my_app", {"compose.yaml": compose})
     text = deploy(agent, app, "-output", TAG="1").stdout
-    assert deploy(agent, write(app, {"follows.nomad.hcl": text}), "-output").stdout == text
+    assert deploy(agent, write(app, {"my_app.nomad.hcl": text}), "-output", TAG="1").stdout == text
     write(app, {"compose.yaml": compose.replace("one", "two")})
-    assert '"two"' in deploy(agent, app, "-output", TAG="1").stdout
-    elsewhere = deploy(agent, shutil.copytree(app, tmp_path / "clone"), "-output")
-    assert elsewhere.stdout == text and "generated in another directory" in elsewhere.stderr
+    elsewhere = deploy(agent, shutil.copytree(app, tmp_path / "clone"), "-output", TAG="2").stdout
+    assert '"two"' in elsewhere and '"web:2"' in elsewhere and 'job "my_app"' in elsewhere
+
+
+def test_the_flags_of_compose_are_remembered(agent, tmp_path):
+    files = {"base.yml": "services: {web: {image: 'web:${TAG}'}}", "more.yml": "services: {tool: {image: tool, profiles: [debug]}}", "prod.env": "TAG=7"}
+    app = write(tmp_path / "flagged", files)
+    text = deploy(agent, app, "-output", "-f", "base.yml", "-f", "more.yml", "-profile", "debug", "-env-file", "prod.env").stdout
+    assert '"web:7"' in text and 'task "tool"' in text
+    assert deploy(agent, write(app, {"flagged.nomad.hcl": text}), "-output").stdout == text
+
+
+def test_an_edited_job_file_must_have_the_changes_of_its_compose_project(agent, tmp_path):
+    app = write(tmp_path / "edited", {"compose.yaml": "services: {web: {image: 'web:1'}}"})
+    deploy(agent, app, "-detach")
+    job = app / "edited.nomad.hcl"
+    edit(job, "= 4096", "= 512")
+    deploy(agent, app, "-detach")
+    edit(app / "compose.yaml", "web:1", "web:2")
+    refused = deploy(agent, app, "-detach", code=1).stderr
+    assert re.findall(r'task "web": ([-+]) (\w+) += (.*)', refused) == [("-", "image", '"web:1"'), ("+", "image", '"web:2"')]
+    edit(job, "web:1", "web:2")
+    deploy(agent, app, "-detach")
+    config = agent.api().get("/v1/job/edited")["TaskGroups"][0]["Tasks"][0]["Config"]
+    assert (config["image"], config["memory_hard_limit"]) == ("web:2", 512)
+    edit(app / "compose.yaml", "web:2", "web:1")
+    assert '+ image' in deploy(agent, app, "-detach", code=1).stderr
+    agent.cli("job", "stop", "-detach", "edited")
+
+
+def test_an_array_that_is_larger_than_the_cluster_waits_in_the_queue(agent, tmp_path):
+    task = 'driver = "raw_exec"\nconfig {\ncommand = "/bin/sleep"\nargs = ["600"]\n}\nresources {\nmemory = %d\n}'
+    memory = agent.api().get("/v1/nodes?resources=true")[0]["NodeResources"]["Memory"]["MemoryMB"]
+    sweep = write(tmp_path / "sweep", {"sweep.nomad.hcl": 'job "sweep" {\ntype = "batch"\ngroup "g" {\ncount = 3\ntask "t" {\n%s\n}\n}\n}\n' % (task % (memory * 0.51))})
+    try:
+        assert "1 started, the others wait in the queue" in deploy(agent, sweep).stderr
+    finally:
+        agent.cli("job", "stop", "-detach", "sweep")
 
 
 def test_what_is_refused(agent, tmp_path):

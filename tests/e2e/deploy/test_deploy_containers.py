@@ -124,7 +124,6 @@ def test_the_values_of_env_files_reach_the_container_but_not_the_job_file(world,
     assert [word for word in ("hunter2", "account-7", "live", "plain") if word in text] == ["plain"]
     (alloc,) = api.get("/v1/job/blog/allocations")
     assert until("the output", lambda: api.logs(alloc["ID"], "db")) == 'sk "live" <$1> db://account-7 plain hunter2\n'
-    assert "STRIPE keeps its stored value" in world.deploy(write(blog, {"db.env": "STRIPE=development"})).stderr
 
 
 def test_what_a_pushed_compose_project_writes_survives_the_next_push(world, tmp_path):
@@ -148,9 +147,9 @@ def test_what_a_pushed_compose_project_writes_survives_the_next_push(world, tmp_
 
     assert "state/data becomes the volume notes_dir-state-data" in push({})
     output = push({"compose.yaml": compose.replace("one", "two"), "state/data/index.html": "second"})
-    assert "state/data has changed, but its volume keeps" in output
     url = output.split("remote: http")[-1].split()[0]
-    assert [visit("http" + url + path)[1] for path in ("", "inner/log")] == [b"first", b"zero\none\ntwo\n"]
+    assert [visit("http" + url + path)[1] for path in ("", "inner/log")] == [b"second", b"zero\none\ntwo\n"]
+    assert "state/data/inner/log has changed in the project, but a container has changed its copy too" in push({"state/data/inner/log": ""})
     assert "the pushed files are deleted" in push({"compose.yaml": compose.replace("./missing:/empty", "./missing:/empty:ro")})
 
 
@@ -166,7 +165,8 @@ def test_a_mounted_file_keeps_what_the_container_wrote_and_otherwise_follows_the
 """
     app = write(tmp_path / "single", {"compose.yaml": compose, "log": "first\n", "index.html": "first"})
     assert "log becomes the volume single_file-log" in world.deploy(app).stderr
-    url = world.deploy(write(app, {"log": "second\n", "index.html": "second"})).stdout.strip()
+    assert "log has changed in the project, but a container" in world.deploy(write(app, {"log": "second\n", "index.html": "second"}), code=1).stderr
+    url = world.deploy(write(app, {"log": "first\n"})).stdout.strip()
     assert [visit(url + path)[1] for path in ("", "log")] == [b"second", b"first\nstarted\nstarted\n"]
 
 
@@ -192,6 +192,28 @@ def test_the_port_of_the_base_image_is_used_and_workers_run(world, tmp_path):
     assert visit(world.deploy(app).stdout)[1] == b"one"
     done = world.deploy(write(app, {"index.html": "two"}))
     assert "2 of 2 healthy" in done.stderr and visit(done.stdout)[1] == b"two"
+
+
+def test_an_image_of_the_local_engine_is_uploaded(world, tmp_path):
+    def build(page):
+        dockerfile = f'FROM {IMAGE}\nCOPY serve /\nCOPY index.html /www/\nEXPOSE 81\nENV LISTEN=81\nCMD ["sh", "/serve"]\n'
+        world.docker("build", "-t", "packed", write(tmp_path / "builder", {"Dockerfile": dockerfile, "serve": SERVE, "index.html": page}))
+
+    app = write(tmp_path / "packed", {"requirements.txt": "flask"})
+    assert "has no image packed" in world.deploy(app, "-local-image", "packed", code=1).stderr
+    for page in ("one", "two"):
+        build(page)
+        assert visit(world.deploy(app, "-local-image", "packed").stdout)[1] == page.encode()
+    assert not (app / "Dockerfile").exists()
+
+
+def test_a_build_with_two_stages_leaves_no_dangling_image(world, tmp_path):
+    site = write(tmp_path / "staged", {"Dockerfile": f"FROM {IMAGE}\nCOPY page /out/index.html\nFROM scratch AS site\nCOPY --from=0 /out /\n"})
+    before = world.docker("images", "-q", "-f", "dangling=true").stdout
+    for page in ("one", "two"):
+        world.deploy(write(site, {"page": page}), "-detach", DOCKER_BUILDKIT="0")
+    assert world.docker("images", "-q", "-f", "dangling=true").stdout == before
+    assert world.docker("images", "localhost/nomad-lite/staged").stdout.count(b"stage-") == 1
 
 
 def test_a_build_secret_is_readable_during_the_build_only(world, tmp_path):

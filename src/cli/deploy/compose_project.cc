@@ -1,0 +1,420 @@
+#include "cli/deploy/compose_project.h"
+
+#include "base/bytes.h"
+#include "base/strings.h"
+#include "cli/deploy/edited_job_file.h"
+#include "cli/deploy/engine_query.h"
+#include "cli/deploy/project_files.h"
+#include "cli/deploy/project_mounts.h"
+#include "cli/deploy/provenance.h"
+#include "cli/deploy/secrets.h"
+#include "cli/job/job_import_compose.h"
+#include "compose/env_secrets.h"
+#include "compose/hcl_text.h"
+#include "detect/generated_file.h"
+#include "expr/capture_adapter.h"
+#include "io/files.h"
+#include "model/anonymous_volumes.h"
+
+#include <algorithm>
+#include <filesystem>
+
+namespace nl::cli {
+namespace {
+
+/// No group of a converted project has this name, so no task can read the variable.
+constexpr const char* kInputsVariable = "/deploy~inputs";
+
+std::string checksum_of_text(std::string_view text) {
+    return fmt::format("{:08x}", crc32c(text));
+}
+
+/// A token that may not read variables gets none.
+ProjectInputs read_stored_inputs(Api& api, const std::string& job) {
+    StringMap items = read_job_secrets(api, job + kInputsVariable).value_or(StringMap());
+    ProjectInputs out{
+        .accepted_settings = items.contains("settings") ? items.at("settings") : "",
+        .is_stored = !items.empty()
+    };
+    for (const auto& [key, to] :
+         {std::pair("files", &out.files), std::pair("variables", &out.variables)}) {
+        const Value parsed = parse_json(items[key]).value_or(Value());
+        for (const auto& [name, text] : Doc(parsed).map()) {
+            (*to)[name] = Doc(text).text();
+        }
+    }
+    return out;
+}
+
+/// Returns the checkout and the shell, with the stored env files in place of missing ones.
+compose::World world_of_project(const Context& context, ComposeProject& project) {
+    const compose::World local = compose_world(context.env());
+    const auto is_replaced = [local, &project](const std::string& path) {
+        return project.stored.files.contains(path) &&
+               local.inspect(path) == compose::PathKind::Nothing;
+    };
+    compose::World world = local;
+    world.inspect = [local, is_replaced](const std::string& path) {
+        return is_replaced(path) ? compose::PathKind::File : local.inspect(path);
+    };
+    world.read = [local, is_replaced, &project](const std::string& path) -> Result<std::string> {
+        if (!is_replaced(path)) {
+            return local.read(path);
+        }
+        project.remembered.insert(path);
+        return project.stored.files.at(path);
+    };
+    world.variable = [local, &project](std::string_view name) {
+        auto value = local.variable(name);
+        if (value && name != "PWD" && name != "HOME") {
+            project.from_shell.emplace(name);
+        }
+        if (value && compose::looks_secret(name, *value)) {
+            project.used.variables[std::string(name)] = *value;
+        }
+        return value;
+    };
+    world.on_env_file = [&project](const std::string& path, const std::string& text) {
+        project.used.files[path] = text;
+    };
+    return world;
+}
+
+compose::Deployment deployment_of_project(
+    const std::string& directory, const detect::DeployOptions& options, ComposeProject& project
+) {
+    compose::Deployment out{
+        .hosts = options.hosts,
+        .domain = options.domain,
+        .port = options.port,
+        .health = options.health.empty() ? "/" : options.health,
+        .balancer_ports = options.balancer_ports,
+        .separates_services = options.separates_services,
+        .mounted_checkout = options.mounted_checkout,
+        .node = options.node
+    };
+    for (const std::string& entry : options.image_volumes) {
+        const std::size_t colon = entry.find(':');
+        out.image_volumes[entry.substr(0, colon)].insert(entry.substr(colon + 1));
+    }
+    out.inspect_directory = [&](const std::string& path, const std::string& volume) {
+        return inspect_mounted_directory(
+            directory, options.mounted_checkout, path, volume, project.registered
+        );
+    };
+    out.remembered_variable = [&project](std::string_view name) -> std::optional<std::string> {
+        const auto stored = project.stored.variables.find(name);
+        if (stored == project.stored.variables.end()) {
+            project.unset.emplace(name);
+            return std::nullopt;
+        }
+        project.remembered.emplace(name);
+        project.used.variables.insert(*stored);
+        return stored->second;
+    };
+    return out;
+}
+
+/// `name` is empty if the compose file chooses it.
+Result<void> run_conversion(
+    const Context& context,
+    const std::string& directory,
+    const std::string& name,
+    const detect::DeployOptions& options,
+    ComposeProject& project
+) {
+    project.used = {};
+    project.remembered = project.from_shell = project.unset = {};
+    const ScopedWorkingDirectory working(directory);
+    const compose::Request request{
+        .files = options.compose_files,
+        .name = name,
+        .profiles = options.profiles,
+        .env_files = options.env_files,
+        .once = {},
+        .deploy = deployment_of_project(directory, options, project),
+        .spread = options.spread
+    };
+    NL_TRY(project.result, compose::import_project(request, world_of_project(context, project)));
+    return {};
+}
+
+/// Returns the checkout whose paths the registered job mounts, if the nodes still have them.
+Result<std::string> find_mounted_checkout(
+    Api& api, const std::string& directory, const detect::DeployOptions& options, Doc registered
+) {
+    if (registered.is_null()) {
+        return "";
+    }
+    const std::vector<ConfiguredMount> mounts = configured_mounts(registered);
+    // The job file need not be committed.
+    const bool is_recorded =
+        !options.mounted_checkout.empty() || !options.directory_checksum.empty();
+    const auto submitted = is_recorded || mounts.empty()
+                               ? std::nullopt
+                               : detect::read_generation_record(registered_source(api, registered));
+    const detect::DeployOptions& earlier = submitted ? submitted->options : options;
+    std::string checkout = earlier.mounted_checkout;
+    for (const ConfiguredMount& mount : mounts) {
+        for (std::filesystem::path above = mount.source; above.has_relative_path();
+             above = above.parent_path()) {
+            if (checksum_of_text(above.string()) == earlier.directory_checksum) {
+                checkout = above.string();
+            }
+        }
+    }
+    if (checkout.empty() || checkout == directory) {
+        return "";
+    }
+    NL_TRY(
+        const Value answers,
+        ask_engines(api, registered["ID"].text(), {{"Paths", Value::List(1, Value(checkout))}})
+    );
+    const Value::List& nodes = Doc(answers)["Nodes"].list();
+    const bool has_moved =
+        std::ranges::none_of(
+            nodes, [](Doc node) { return node["Paths"].is_null() || !node["Paths"].list().empty(); }
+        ) &&
+        std::ranges::any_of(nodes, [&](Doc node) {
+            return options.node.empty() ? nodes.size() == 1
+                                        : node["NodeName"].text() == options.node;
+        });
+    return has_moved ? "" : checkout;
+}
+
+/// Takes over the node and the anonymous volumes, so that the job stays with its data.
+void follow_registered_job(Doc registered, detect::DeployOptions& options) {
+    for (const Doc group : registered["TaskGroups"].list()) {
+        for (const Doc constraint : group["Constraints"].list()) {
+            if (constraint["LTarget"].text() == "${node.unique.name}" &&
+                constraint["Operand"].text() == "=") {
+                options.node = constraint["RTarget"].text();
+            }
+        }
+    }
+    for (const Doc task : tasks_of_job(registered)) {
+        for (const Doc mount : task["VolumeMounts"].list()) {
+            if (mount["Volume"].text().starts_with(model::kAnonymousVolumeLabel)) {
+                detect::append_missing(
+                    options.image_volumes, {task["Name"].text() + ":" + mount["Destination"].text()}
+                );
+            }
+        }
+    }
+}
+
+/// Converting without such an input would silently change the job.
+std::string find_missing_input(
+    const std::string& directory,
+    const std::string& earlier,
+    const detect::DeployOptions& options,
+    const ComposeProject& project,
+    bool has_failed
+) {
+    const auto is_missing = [&](const std::string& path) {
+        return !project.stored.files.contains(path) &&
+               !io::exists((std::filesystem::path(directory) / path).string());
+    };
+    if (project.registered.is_null()) {
+        return "";
+    }
+    if (const auto path = std::ranges::find_if(options.read_env_files, is_missing);
+        path != options.read_env_files.end() &&
+        (has_failed || !project.unset.empty() || project.used.files.empty())) {
+        return *path;
+    }
+    // Earlier releases recorded the checkout instead of its env files.
+    if (options.directory_checksum.empty() || project.stored.is_stored) {
+        return "";
+    }
+    if (options.directory_checksum != checksum_of_text(directory) && is_missing(".env") &&
+        (has_failed || !project.unset.empty())) {
+        return ".env";
+    }
+    const auto name = std::ranges::find_if(project.unset, [&](const std::string& one) {
+        return earlier.contains("." + one + ".Value");
+    });
+    return name == project.unset.end() ? "" : "the variable " + *name;
+}
+
+/// Docker would mount an empty directory in place of a file that is not committed.
+Result<void> check_embedded_files_exist(const std::string& earlier, const ComposeProject& project) {
+    for (const std::string& path : project.result.missing_paths) {
+        const std::string literal = compose::hcl_raw_text(path);
+        if (earlier.contains("file(" + literal + ")") || earlier.contains("fileset(" + literal)) {
+            return failure("the project mounts {}, which this checkout lacks", path);
+        }
+    }
+    return {};
+}
+
+void record_conversion(
+    const std::string& directory, const ComposeProject& project, detect::DeployOptions& options
+) {
+    options.name = project.result.name;
+    options.compose = true;
+    options.compose_checksum = checksum_of_compose_files(directory, options);
+    options.directory_checksum.clear();
+    options.setting_hashes = hash_settings(project.result.job);
+    options.read_env_files.clear();
+    for (const auto& entry : project.used.files) {
+        options.read_env_files.push_back(entry.first);
+    }
+    std::ranges::sort(options.image_volumes);
+    if (std::ranges::all_of(project.result.node_paths, [](const compose::NodePath& path) {
+            return path.local.empty();
+        })) {
+        options.mounted_checkout.clear();
+    } else if (options.mounted_checkout.empty()) {
+        options.mounted_checkout = directory;
+    }
+}
+
+}  // namespace
+
+std::string text_of_compose_files(
+    const std::string& directory, const detect::DeployOptions& options
+) {
+    const detect::SourceTree tree = source_tree_of(directory);
+    std::string all;
+    for (const std::string& name : tree.list("")) {
+        all += expr::contains_match(name, R"(\A(docker-)?compose(\.override)?\.ya?ml\z)")
+                   ? tree.text(name)
+                   : "";
+    }
+    for (const std::string& name : options.compose_files) {
+        all += tree.text(name);
+    }
+    return all;
+}
+
+std::string checksum_of_compose_files(
+    const std::string& directory, const detect::DeployOptions& options
+) {
+    return checksum_of_text(text_of_compose_files(directory, options));
+}
+
+Result<void> convert_compose_project(
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const std::string& earlier,
+    detect::DeployOptions& options,
+    ComposeProject& project
+) {
+    const bool is_new_file = earlier.empty();
+    const std::string name = is_new_file ? context.text("name") : options.name;
+    if (project.job.empty()) {
+        const bool is_named =
+            name.empty() && run_conversion(context, directory, "", options, project);
+        project.job = is_named ? project.result.name : options.name;
+    }
+    auto registered = api.get({"job", project.job});
+    if (!registered && registered.error().code != ErrorCode::NotFound && !context.on("output")) {
+        return failure_of(registered.error(), "cannot read the job " + project.job);
+    }
+    project.registered = std::move(registered).value_or(Value());
+    const bool is_deployed = !project.registered.is_null();
+    // A preview never gets the main job's secrets.
+    if (is_deployed && !context.flags().given("preview")) {
+        project.stored = read_stored_inputs(api, project.job);
+    }
+    follow_registered_job(project.registered, options);
+    NL_TRY(
+        options.mounted_checkout, find_mounted_checkout(api, directory, options, project.registered)
+    );
+    const Doc network = Doc(project.registered)["TaskGroups"].at(0)["Networks"].at(0);
+    if (context.flags().given("spread")) {
+        options.separates_services = false;
+    } else if (is_new_file) {
+        options.separates_services =
+            is_deployed ? network["Mode"].text() == "bridge" : options.has_private_network;
+    }
+    auto converted = run_conversion(context, directory, name, options, project);
+    if (!converted && options.separates_services && !is_deployed) {
+        const std::string obstacle = converted.error().message;
+        options.separates_services = false;
+        converted = run_conversion(context, directory, name, options, project);
+        project.result.notes.push_back(
+            obstacle.substr(0, obstacle.rfind(';')) + ", so an update restarts all of them"
+        );
+    }
+    project.missing_input = find_missing_input(directory, earlier, options, project, !converted);
+    if (!project.missing_input.empty()) {
+        return failure(
+            "the last deployment used {}, which is missing here, and this token finds no stored "
+            "copy: provide it, if only empty, or deploy once from where it is",
+            project.missing_input
+        );
+    }
+    NL_TRY_VOID(converted);
+    NL_TRY_VOID(check_embedded_files_exist(earlier, project));
+    record_conversion(directory, project, options);
+    return {};
+}
+
+Result<void> complete_compose_project(
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const std::vector<std::string>& image_volumes,
+    detect::DeployOptions& options,
+    ComposeProject& project
+) {
+    detect::DeployOptions completed = options;
+    detect::append_missing(completed.image_volumes, image_volumes);
+    NL_TRY_VOID(check_mounted_checkout(context, project.result.node_paths));
+    NL_TRY(
+        completed.node,
+        choose_node_for_paths(
+            api, project.job, project.result.node_paths, project.registered, options.node
+        )
+    );
+    if (completed.node == options.node && completed.image_volumes == options.image_volumes) {
+        return {};
+    }
+    const compose::Import first = project.result;
+    NL_TRY_VOID(run_conversion(context, directory, options.name, completed, project));
+    for (const std::string& note : project.result.notes) {
+        if (project.registered.is_null() && std::ranges::count(first.notes, note) == 0) {
+            context.ui().warn(note);
+        }
+    }
+    // A VOLUME at which the project mounts something needs no record.
+    if (project.result.job != first.job) {
+        options = std::move(completed);
+        record_conversion(directory, project, options);
+    }
+    return {};
+}
+
+void store_project_inputs(const Context& context, Api& api, const ComposeProject& project) {
+    const ProjectInputs& used = project.used;
+    // An empty record shows other checkouts that the unset variables have no value here either.
+    if (used.files == project.stored.files && used.variables == project.stored.variables &&
+        used.accepted_settings == project.stored.accepted_settings &&
+        (project.stored.is_stored || project.unset.empty())) {
+        return;
+    }
+    const auto json = [](const StringMap& map) {
+        return write_json(Value::Map(map.begin(), map.end()), JsonStyle::Compact);
+    };
+    const auto stored = update_variable(
+        api,
+        "nomad/jobs/" + project.job + kInputsVariable,
+        [&](const StringMap&, bool) {
+            return StringMap{
+                {"files", json(used.files)},
+                {"variables", json(used.variables)},
+                {"settings", used.accepted_settings}
+            };
+        }
+    );
+    if (!stored) {
+        context.ui().warn(fmt::format(
+            "A checkout that lacks the env files cannot deploy changes: {}", stored.error().message
+        ));
+    }
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,246 @@
+#include "cli/deploy/image_tags.h"
+
+#include "api/images/manifest.h"
+#include "base/strings.h"
+#include "cli/deploy/deploy_output.h"
+#include "cli/deploy/engine_query.h"
+#include "cli/deploy/provenance.h"
+#include "cli/deploy/secrets.h"
+#include "drivers/engine/options/create.h"
+
+#include <algorithm>
+#include <optional>
+
+namespace nl::cli {
+namespace {
+
+constexpr Duration kPullPollInterval = milliseconds(250);
+/// Nodes end a pull after their image_pull_timeout. This also allows for those queued before it.
+constexpr Duration kPullWaitMax = minutes(30);
+
+/// Returns the image of a task that the node's engine resolves without the task's help.
+std::string resolvable_image(Doc task) {
+    const Doc config = task["Config"];
+    const std::string image = config["image"].text();
+    const bool is_plain = task["Driver"].text() == "docker" && config["auth"].is_null() &&
+                          config["load"].is_null() && !image.contains("${") &&
+                          !image.starts_with(api::kImageHost);
+    return is_plain ? image : "";
+}
+
+std::string short_repository(const std::string& image) {
+    std::string name = drivers::parse_image(image.substr(0, image.find('@'))).repository;
+    for (const std::string_view prefix : {"docker.io/", "library/"}) {
+        name.erase(0, name.starts_with(prefix) ? prefix.size() : 0);
+    }
+    return name;
+}
+
+/// Returns "@sha256:..." if the image came from the repository that `name` refers to.
+std::string registry_digest(const std::string& name, Doc image) {
+    for (const Doc entry : image["Digests"].list()) {
+        const std::string text = entry.text();
+        if (text.contains('@') && short_repository(text) == short_repository(name)) {
+            return text.substr(text.find('@'));
+        }
+    }
+    return "";
+}
+
+std::optional<ResolvedImage> registered_image(const std::string& name, Doc registered) {
+    for (const Doc task : tasks_of_job(registered)) {
+        const std::string image = task["Config"]["image"].text();
+        const Value::Map& labels = driver_map_option(task, "labels");
+        if (const auto id = labels.find(drivers::kImageIdLabel);
+            image == name && id != labels.end()) {
+            return ResolvedImage{.reference = name, .id = Doc(id->second).text()};
+        }
+        if (image.starts_with(name + "@") || (image == name && name.contains('@'))) {
+            return ResolvedImage{.reference = image};
+        }
+    }
+    return std::nullopt;
+}
+
+ResolvedImage describe_choice(const std::string& name, Doc chosen, const std::vector<Doc>& nodes) {
+    ResolvedImage out{.reference = name};
+    for (const Doc path : chosen["Volumes"].list()) {
+        out.volumes.push_back(strings::clean_path("/" + path.text()));
+    }
+    const std::string digest = registry_digest(name, chosen);
+    bool was_copied = false;
+    for (const Doc node : nodes) {
+        const Doc own = node["Images"][name];
+        if (!own.is_null() && own["Layers"].list() == chosen["Layers"].list()) {
+            out.nodes.push_back(node["NodeName"].text());
+            was_copied = was_copied || registry_digest(name, own).empty();
+        }
+    }
+    // An image that was loaded on each node may be in no registry that they can reach.
+    const bool is_pullable = name.contains('@') || (!digest.empty() && !was_copied);
+    if (is_pullable || out.nodes.size() == nodes.size()) {
+        out.nodes.clear();
+    }
+    std::ranges::sort(out.nodes);
+    if (!is_pullable) {
+        out.id = chosen["ID"].text();
+    } else if (!name.contains('@')) {
+        out.reference += digest;
+    }
+    return out;
+}
+
+class ImageResolver {
+public:
+    ImageResolver(const Context& context, Api& api, const std::string& job, Doc answers)
+        : context_(context), api_(api), job_(job) {
+        for (const Doc node : answers["Nodes"].list()) {
+            if (node["Error"].is_null()) {
+                nodes_.push_back(node);
+            }
+        }
+    }
+
+    Result<std::optional<ResolvedImage>> resolve(
+        const std::string& name, bool must_pull, Doc registered
+    ) const {
+        Doc newest;
+        for (const Doc node : nodes_) {
+            const Doc own = node["Images"][name];
+            if (newest.is_null() || own["Tagged"].integer() > newest["Tagged"].integer()) {
+                newest = own;
+            }
+        }
+        const auto running = registered_image(name, registered);
+        // Like `docker compose up`, this does not look for a newer image of a service.
+        const bool follows_registry = context_.text("image") == name &&
+                                      drivers::parse_image(name).tag == "latest" &&
+                                      (newest.is_null() || !registry_digest(name, newest).empty());
+        if (!nodes_.empty() && (must_pull || follows_registry || (newest.is_null() && !running))) {
+            const auto pulled = pull(name);
+            if (pulled) {
+                return describe_choice(name, *pulled, {});
+            }
+            if (must_pull || (newest.is_null() && !running)) {
+                return std::unexpected(pulled.error());
+            }
+            context_.ui().warn(pulled.error().message + ". The nodes' copy is used.");
+        }
+        return newest.is_null() ? running : describe_choice(name, newest, nodes_);
+    }
+
+private:
+    /// Nodes may differ in their credentials and in the registries that they reach.
+    Result<Value> pull(const std::string& name) const {
+        print_progress(context_, fmt::format("Pulling {} ...", name));
+        Result<Value> image = failure("no node can pull {}", name);
+        for (const Doc node : nodes_) {
+            image = pull_on(node, name);
+            if (image) {
+                break;
+            }
+        }
+        return image;
+    }
+
+    Result<Value> pull_on(Doc node, const std::string& name) const {
+        const Value::List names(1, Value(name));
+        const Value::Map query{
+            {"NodeID", node["NodeID"].text()},
+            {"PullID", generate_secret()},
+            {"Pull", names},
+            {"Images", names}
+        };
+        const WallTime deadline = context_.env().now() + kPullWaitMax;
+        std::string problem = fmt::format("it took more than {}", to_string(kPullWaitMax));
+        while (context_.env().now() < deadline) {
+            NL_TRY(const Value answers, ask_engines(api_, job_, query));
+            const Doc answer = Doc(answers)["Nodes"].at(0);
+            const Doc result = answer["Pulls"][name];
+            if (!result.is_null() && result.text().empty() && !answer["Images"][name].is_null()) {
+                return answer["Images"][name].value();
+            }
+            if (!result.is_null() || answer["Pulls"].is_null()) {
+                problem = result.text_or(answer["Error"].text_or("the node is no longer ready"));
+                break;
+            }
+            context_.env().sleep(kPullPollInterval);
+        }
+        return failure(
+            "node {} cannot pull the image {}: {}", node["NodeName"].text(), name, problem
+        );
+    }
+
+    const Context& context_;
+    Api& api_;
+    const std::string& job_;
+    std::vector<Doc> nodes_;
+};
+
+}  // namespace
+
+Result<Map<ResolvedImage>> resolve_images(
+    const Context& context, Api& api, const std::string& id, Doc job, Doc registered
+) {
+    Map<bool> must_pull;
+    for (const Doc task : tasks_of_job(job)) {
+        if (const std::string name = resolvable_image(task); !name.empty()) {
+            must_pull[name] = must_pull[name] || task["Config"]["force_pull"].flag();
+        }
+    }
+    Map<ResolvedImage> out;
+    Value::List names;
+    for (const auto& entry : must_pull) {
+        names.emplace_back(entry.first);
+    }
+    if (names.empty()) {
+        return out;
+    }
+    NL_TRY(const Value answers, ask_engines(api, id, {{"Images", names}}));
+    const ImageResolver resolver(context, api, id, answers);
+    for (const auto& [name, is_forced] : must_pull) {
+        NL_TRY(const auto image, resolver.resolve(name, is_forced, registered));
+        if (!image) {
+            continue;
+        }
+        if (!image->nodes.empty()) {
+            print_progress(
+                context,
+                fmt::format(
+                    "{} runs only on {}, because the other nodes lack that image.",
+                    name,
+                    fmt::join(image->nodes, " or ")
+                )
+            );
+        }
+        out[name] = *image;
+    }
+    return out;
+}
+
+void pin_images(Value& job, const Map<ResolvedImage>& images) {
+    for (Value* task : mutable_tasks(job)) {
+        const auto found = images.find(resolvable_image(*task));
+        if (found == images.end()) {
+            continue;
+        }
+        const ResolvedImage& image = found->second;
+        member_object(*task, "Config")["image"] = image.reference;
+        if (!image.id.empty()) {
+            Value::Map labels = driver_map_option(*task, "labels");
+            labels[drivers::kImageIdLabel] = image.id;
+            member_object(*task, "Config")["labels"] = Value::List(1, Value(std::move(labels)));
+        }
+        if (!image.nodes.empty()) {
+            Value::List constraints = Doc(*task)["Constraints"].list();
+            constraints.emplace_back(Value::Map{
+                {"LTarget", "${node.unique.name}"},
+                {"Operand", "set_contains_any"},
+                {"RTarget", fmt::format("{}", fmt::join(image.nodes, ","))}
+            });
+            (*task->as_map())["Constraints"] = std::move(constraints);
+        }
+    }
+}
+
+}  // namespace nl::cli
