@@ -1,0 +1,120 @@
+"""Installed machines on the private network, each with its own Docker engine, on which both real Compose and `deploy` run projects."""
+
+import contextlib
+import functools
+import io
+import os
+import shutil
+import subprocess
+import tarfile
+from pathlib import Path
+
+import netns
+import pytest
+from drivers.test_driver_docker import usable
+from harness import BINARY, ROOT, slowdown, until
+from private_network import Site
+
+SERVE = '#!/bin/sh\ntrap "exit 0" TERM\nhttpd -f -p 8080 -h "${ROOT:-/www}" &\nwait\n'
+COMMAND_SECONDS = 240
+
+
+@functools.cache
+def compose_program():
+    if not os.environ.get("NL_COMPOSE") and not shutil.which("micromamba"):
+        pytest.skip("needs Docker Compose: NL_COMPOSE, or micromamba to install it")
+    return os.environ.get("NL_COMPOSE") or subprocess.run([Path(ROOT, "tools/install_compose")], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+
+
+def application_layer(edition):
+    """Returns a root file system whose program `serve` serves `edition` on port 8080."""
+    busybox = shutil.which("busybox")
+    out = io.BytesIO()
+    with tarfile.open(fileobj=out, mode="w") as tar:
+
+        def add(name, kind=tarfile.REGTYPE, data=b"", mode=0o755):
+            entry = tarfile.TarInfo(name)
+            entry.type, entry.size, entry.mode, entry.linkname = kind, len(data), mode, "busybox" * (kind == tarfile.SYMTYPE)
+            tar.addfile(entry, io.BytesIO(data))
+
+        for name, mode in (("bin", 0o755), ("www", 0o755), ("tmp", 0o1777)):
+            add(name, tarfile.DIRTYPE, mode=mode)
+        add("bin/busybox", data=Path(busybox).read_bytes())
+        for tool in ("sh", "cat", "echo", "env", "find", "httpd", "md5sum", "sleep", "sort", "stat", "tee", "tr", "true", "wget"):
+            add("bin/" + tool, tarfile.SYMTYPE)
+        add("bin/serve", data=SERVE.encode())
+        add("www/index.html", data=edition.encode())
+    return out.getvalue()
+
+
+class DockerHost:
+    """Runs the Docker client, Compose and `deploy` on an installed machine."""
+
+    def __init__(self, machine):
+        self.machine = machine
+
+    def run(self, *words, code=0, cwd=None, given=None, **variables):
+        done = subprocess.run(
+            [*self.machine.before, *words],
+            cwd=cwd,
+            env=self.machine.environment | variables,
+            input=given,
+            capture_output=True,
+            timeout=COMMAND_SECONDS * slowdown(),
+            check=False,
+        )
+        done.stdout, done.stderr = done.stdout.decode(), done.stderr.decode()
+        assert code in (None, done.returncode), f"{words} exited with {done.returncode}:\n{done.stdout}{done.stderr}"
+        return done
+
+    def docker(self, *words, **more):
+        return self.run("docker", *words, **more).stdout
+
+    def compose(self, directory, *words, **more):
+        return self.run(compose_program(), *words, cwd=directory, **more)
+
+    def deploy(self, directory, *flags, **more):
+        return self.run(BINARY, "deploy", *flags, cwd=directory, **more)
+
+    def make_image(self, name, edition, *changes):
+        changes = [word for change in ("ENV PATH=/bin", 'CMD ["serve"]', *changes) for word in ("-c", change)]
+        self.docker("import", *changes, "-", name, given=application_layer(edition))
+
+    def compose_containers(self, project):
+        """Returns the IDs of a Compose project's running containers, by service."""
+        listed = self.docker("ps", "-f", f"label=com.docker.compose.project={project}", "--format", '{{.Label "com.docker.compose.service"}} {{.ID}}')
+        return dict(line.split() for line in listed.splitlines())
+
+    def job_containers(self, allocations):
+        """Returns the IDs of the containers that this machine runs for the wanted ones of `allocations`, by task."""
+        running = dict(line.split() for line in self.docker("ps", "--format", "{{.Names}} {{.ID}}").splitlines())
+        names = {f"{task}-{one['ID']}": task for one in allocations if one["DesiredStatus"] == "run" for task in one["TaskStates"] or {}}
+        return {task: running[name] for name, task in names.items() if name in running}
+
+    def inside(self, container, script):
+        return self.docker("exec", container, "sh", "-c", script)
+
+
+@contextlib.contextmanager
+def docker_site(names, network=True, allows_volumes=False):
+    """Yields the site and its machines. The first is the server, and all publish on port 80."""
+    if why := netns.why_not() or usable("docker"):
+        pytest.skip(why)
+    with Site(len(names) + 1) as site:
+        for name in names:
+            root = Path(site.folder, "d" + name)
+            client = 'client {\ncpu_total_compute = 20000\nmemory_total_mb = 20000\npublish {\nhttp = "0.0.0.0:80"\n}\n}\n'
+            volumes = "volumes {\nenabled = true\n}\n" * allows_volumes
+            host = site.machine(name, client + f'plugin "docker" {{\nconfig {{\nendpoint = "unix://{root}.sock"\n{volumes}}}\n}}\n')
+            host.environment["DOCKER_HOST"] = f"unix://{root}.sock"
+            places = [f"--data-root={root}", f"--exec-root={root}x", f"--pidfile={root}.pid", f"--host=unix://{root}.sock"]
+            with open(f"{root}.log", "wb") as log:
+                site.engines.append(subprocess.Popen([*host.before, "dockerd", *places, "--storage-driver=vfs", "--shutdown-timeout=1"], stdout=log, stderr=log))
+        hosts = [DockerHost(host) for host in site.hosts]
+        for host in hosts:
+            until("the engine", lambda host=host: host.run("docker", "version", code=None).returncode == 0)
+        site.install(network=network)
+        if len(names) > 1 and network:
+            site.wait_linked()
+        until("docker on all nodes", lambda: all(node["Drivers"].get("docker", {}).get("Healthy") for node in site.server.api("/v1/nodes")))
+        yield site, hosts

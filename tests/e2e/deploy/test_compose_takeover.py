@@ -1,0 +1,200 @@
+"""Moves running Compose projects to a cluster, and deploys them again."""
+
+import concurrent.futures
+import json
+import re
+import threading
+
+import pytest
+from compose_site import compose_program, docker_site
+from deploy.test_deploy_containers import postgres_image
+from deploy_support import commit, edit, git, write
+from harness import BINARY, earlier_release, until
+from private_network import Place, long_test
+from volumes.test_compose_data import PROGRAMS
+
+OLD = earlier_release("6f2c3d3")
+
+
+@pytest.fixture(scope="module")
+def world():
+    compose_program()
+    with docker_site("a", allows_volumes=True) as (site, (host,)):
+        for number in "12":
+            host.make_image(f"local/app:{number}", f"app {number}")
+        host.make_image("local/db:1", "db", "VOLUME /cache")
+        yield site, host
+        for job in site.server.api("/v1/jobs"):
+            site.server.api(f"/v1/job/{job['ID']}", "DELETE")
+
+
+def project(directory, **services):
+    return write(directory, {"compose.yaml": json.dumps({"services": services, "volumes": {"rows": {}}})})
+
+
+def containers(site, host, job):
+    return host.job_containers(site.server.api(f"/v1/job/{job}/allocations"))
+
+
+def advice_of(done):
+    """Returns the commands that a message has on lines of their own."""
+    return re.findall(r"^    (\S.*)$", done.stderr, re.M)
+
+
+def test_no_task_writes_next_to_a_container_of_compose(world, tmp_path):
+    site, host = world
+    db = {"image": "local/db:1", "restart": "always", "volumes": ["rows:/rows"], "ports": ["5432:5432"], "command": "httpd -f -p 5432 -h /rows", "init": True}
+    notes = project(tmp_path / "notes", db=db)
+    host.compose(notes, "up", "-d")
+    host.inside("notes-db-1", "echo named > /rows/index.html; echo anonymous > /cache/row")
+    refused = host.deploy(notes, code=1)
+    assert advice_of(refused) == ["docker update --restart=no notes-db-1 && docker stop notes-db-1"] and not site.server.api("/v1/job/notes")
+    host.docker("stop", "notes-db-1")
+    assert "notes-db-1" in host.deploy(notes, code=1).stderr, "it would start with the next boot"
+    host.run("sh", "-c", advice_of(refused)[0])
+    host.deploy(notes)
+    assert host.inside(containers(site, host, "notes")["db"], "cat /rows/index.html /cache/row") == "named\nanonymous\n"
+    assert host.machine.sh("curl -sm 5 --noproxy '*' http://127.0.0.1:5432/") == "named\n"
+
+    # The way back, after which the node starts no second writer.
+    host.inside(containers(site, host, "notes")["db"], "echo later >> /cache/row")
+    site.server.cli("job", "stop", "notes")
+    until("the task to stop", lambda: not host.docker("ps", "-q", "-f", "volume=notes_rows"))
+    host.compose(notes, "up", "-d")
+    assert host.inside("notes-db-1", "cat /cache/row") == "anonymous\nlater\n"
+    site.server.cli("job", "start", "-detach", "notes")
+    until("the node to refuse", lambda: "notes-db-1, which is not part of the cluster" in json.dumps(site.server.api("/v1/job/notes/allocations")))
+    assert not containers(site, host, "notes")
+
+
+def test_local_changes_apply_and_overrides_survive(world, tmp_path):
+    site, host = world
+    command = ["sh", "-c", '[ "$$MODE" != broken ] && exec serve']
+    mail = project(tmp_path / "mail", worker={"image": "local/app:1", "env_file": ".env", "command": command}, seed={"image": "local/app:1", "command": "true"})
+
+    def environment():
+        worker = containers(site, host, "mail").get("worker")
+        return host.run("docker", "exec", str(worker), "sh", "-c", "echo $MODE $API_KEY $OLD_TOKEN $ADDED", code=None).stdout.split()
+
+    host.deploy(write(mail, {".env": "MODE=one\nAPI_KEY=test\nOLD_TOKEN=old\n"}))
+    items = site.server.api("/v1/var/nomad/jobs/mail")["Items"]
+    del items["OLD_TOKEN"]
+    site.server.cli("var", "put", "-force", "-detach", "nomad/jobs/mail", *(f"{name}={value}" for name, value in (items | {"API_KEY": "live", "ADDED": "new"}).items()))
+    until("the changed variable to apply", lambda: environment() == ["one", "live", "new"])
+    edit(mail / ".env", "one", "two")
+    host.deploy(mail)
+    assert environment() == ["two", "live", "new"]
+    (mail / ".env").unlink()
+    done = host.deploy(mail)
+    assert "This checkout lacks .env" in done.stderr and "Nothing has changed" in done.stderr
+    assert site.server.cli("job", "run-once", "-task", "seed", "mail", "wget", "-q", "-O", "-", "http://worker:8080/").stdout == "app 1"
+
+
+@long_test
+def test_a_value_that_breaks_a_service_is_taken_back(world, tmp_path):
+    site, host = world
+    command = ["sh", "-c", '[ "$$MODE" != broken ] && exec serve; sleep 3; exit 1']
+    app = project(tmp_path / "fragile", web={"image": "local/app:1", "ports": ["8080"]}, worker={"image": "local/app:1", "env_file": ".env", "command": command})
+    host.deploy(write(app, {".env": "MODE=fine\n"}))
+    web = containers(site, host, "fragile")["web"]
+    assert "Restored the previous value of MODE" in host.deploy(write(app, {".env": "MODE=broken\n"}), code=1).stderr
+    until("the worker to recover", lambda: site.server.api("/v1/job/fragile/deployment")["Status"] == "successful", 120)
+    assert host.inside(containers(site, host, "fragile")["worker"], "echo $MODE") == "fine\n" and containers(site, host, "fragile")["web"] == web
+
+
+@long_test
+@pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY names no older program")
+def test_a_project_of_the_last_release_keeps_its_layout_and_data(world, tmp_path):
+    site, host = world
+    web = {"image": "local/app:${TAG}", "ports": ["8080"], "volumes": ["./html:/html"]}
+    kept = write(project(tmp_path / "kept", web=web, db={"image": "local/db:1"}), {".env": "TAG=1\n", "html/page": "one"})
+    host.run(OLD, "deploy", cwd=kept)
+    host.inside(containers(site, host, "kept")["db"], "echo saved > /cache/row")
+    clone = write(tmp_path / "clone", {name: (kept / name).read_text() for name in ("compose.yaml", "kept.nomad.hcl", "html/page")})
+    assert "This checkout lacks .env" in host.deploy(clone).stderr
+    host.deploy(write(kept, {".env": "TAG=2\n", "html/page": "two"}))
+    running = containers(site, host, "kept")
+    assert [group["Name"] for group in site.server.api("/v1/job/kept")["TaskGroups"]] == ["kept"]
+    assert host.inside(running["db"], "cat /cache/row") == "saved\n" and host.inside(running["web"], "cat /www/index.html /html/page") == "app 2two"
+    assert site.server.cli("job", "run-once", "-task", "web", "kept", "wget", "-qO-", "http://db:8080/").stdout == "db"
+    assert "nomad-lite-keep" not in host.docker("ps", "-a")
+
+
+SHOP = """services:
+  web:
+    image: local/shop:${TAG}
+    ports: ["8080:8080"]
+    depends_on: [db]
+    restart: always
+    environment: &database {PGHOST: db, PGUSER: shop, PGPASSWORD: "${PASSWORD}"}
+  worker:
+    image: postgres:17
+    command: [sh, -c, "trap exit TERM; while sleep 1; do psql -qc 'create table if not exists beats (); insert into beats default values'; done"]
+    restart: always
+    environment: *database
+  db:
+    image: postgres:17
+    restart: always
+    stop_signal: SIGINT
+    environment: {POSTGRES_USER: shop, POSTGRES_PASSWORD: "${PASSWORD}", PGDATA: /var/lib/postgresql/data}
+    volumes: ["data:/var/lib/postgresql/data"]
+volumes: {data: {}}
+"""
+VISIT = """#!/bin/sh
+count=$(psql -qAtc 'create table if not exists visits (); insert into visits default values; select count(*) from visits') || exit
+printf 'Content-Type: text/plain\\r\\n\\r\\n%s %s' "$EDITION" "$count"
+"""
+WEB = "mkdir -p /tmp/cgi-bin; cp /visit /tmp/cgi-bin; chmod +x /tmp/cgi-bin/visit; echo > /tmp/index.html; trap exit TERM; httpd -f -p 8080 -h /tmp & wait"
+
+
+@long_test
+@pytest.mark.skipif(not PROGRAMS, reason="needs PostgreSQL")
+def test_a_running_project_moves_to_two_machines_and_is_updated_under_requests(tmp_path):
+    compose_program()
+    *changes, archive = postgres_image(tmp_path, {"visit": VISIT, "web": WEB})
+    with docker_site("ab") as (site, hosts):
+        home, outsider = hosts[0], Place(f"nl{site.tag}-3")
+        for host in hosts:
+            host.docker("import", *changes, archive, "postgres:17")
+        for number in "12":
+            home.docker("import", *changes, "-c", f"ENV EDITION={number}", "-c", 'CMD ["sh", "/web"]', archive, f"local/shop:{number}")
+
+        def visit(address):
+            return outsider.sh(f"curl -sm 20 --noproxy '*' -H 'Host: shop.test' http://{address}/cgi-bin/visit || true")
+
+        def postgres_process():
+            (container,) = ((host, found["db"]) for host in hosts if "db" in (found := containers(site, host, "shop")))
+            return container[0].docker("inspect", "-f", "{{.State.Pid}}", container[1])
+
+        shop = write(tmp_path / "shop", {"compose.yaml": SHOP, ".env": "TAG=1\nPASSWORD=hunter2\n", ".gitignore": ".env\n"})
+        home.compose(shop, "up", "-d")
+        until("the site under Compose", lambda: visit("10.9.0.1:8080") == "1 1")
+        permission, stop = advice_of(home.deploy(shop, "-host", "shop.test", code=1))
+        home.run(BINARY, *permission.split()[1:])
+        (node,) = (one["ID"] for one in site.server.api("/v1/nodes") if one["Name"] == "a")
+        until("the setting to apply", lambda: "driver.docker.volumes.enabled" in site.server.get(f"/v1/node/{node}")["Attributes"])
+        assert stop == "docker compose -p shop down"
+        home.compose(tmp_path, *stop.split()[2:])
+        home.deploy(shop)
+        assert visit("10.9.0.2") == "1 2"
+
+        process, answers, enough = postgres_process(), [], threading.Event()
+        git(shop, "init", "-q")
+        commit(shop)
+        git(tmp_path, "clone", "-q", "shop", "ci")
+
+        def keep_visiting():
+            while not enough.wait(0.2):
+                answers.append(visit(f"10.9.0.{1 + len(answers) % 2}"))
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            visits = pool.submit(keep_visiting)
+            try:
+                done = home.deploy(tmp_path / "ci", TAG="2")
+                until("the old version to stop", lambda: sum(one["ClientStatus"] == "running" for one in site.server.api("/v1/job/shop/allocations")) == 3)
+            finally:
+                enough.set()
+            visits.result()
+        assert "This checkout lacks .env" in done.stderr
+        assert [answer[2:] for answer in answers] == [str(3 + number) for number in range(len(answers))]
+        assert (answers[0][0], answers[-1][0], postgres_process()) == ("1", "2", process)
