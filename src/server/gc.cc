@@ -164,7 +164,8 @@ state::commands::RunsReap spent_runs(const state::Snapshot& snapshot, std::size_
 /// Looks each parent and job up once.
 class Retention {
 public:
-    Retention(const state::Snapshot& snapshot, WallTime wall) : snapshot_(snapshot), wall_(wall) {}
+    Retention(const state::Snapshot& snapshot, WallTime wall, bool force)
+        : snapshot_(snapshot), wall_(wall), force_(force) {}
 
     Keep of(const model::Job& job) {
         if (job.status != "dead" || (job.stop && job.parent_id.empty())) {
@@ -187,7 +188,8 @@ public:
     /// Returns true for an allocation whose sticky disk is still needed, and for the last finished
     /// allocations of a job that goes on.
     bool keeps(const state::AllocView& alloc) {
-        if (state::keeps_disk(snapshot_, alloc, wall_) ||
+        const bool gives_up_disk = force_ && state::is_disk_superseded(snapshot_, alloc);
+        if ((!gives_up_disk && state::keeps_disk(snapshot_, alloc, wall_)) ||
             state::keeps_high_index(snapshot_, alloc)) {
             return true;
         }
@@ -253,6 +255,7 @@ private:
 
     const state::Snapshot& snapshot_;
     WallTime wall_;
+    bool force_;
     std::map<std::pair<std::string, std::string>, std::set<std::string>> children_;
     std::map<std::pair<std::string, std::string>, std::set<Uuid>> allocs_;
 };
@@ -266,7 +269,7 @@ public:
           wall_(wall),
           force_(force),
           may_expect_(state::has_command_preconditions(snapshot)),
-          retention_(snapshot, wall) {}
+          retention_(snapshot, wall, force) {}
 
     std::vector<state::Command> run() {
         // First: jobs and nodes go only when their evaluations and allocations do.

@@ -8,6 +8,7 @@
 #include "base/letters.h"
 #include "client/task/http_status_event.h"
 #include "jobspec/canonicalize.h"
+#include "model/allocation/event_cause.h"
 #include "state/commands/alloc.h"
 #include "state/commands/job.h"
 #include "state/commands/node.h"
@@ -87,7 +88,7 @@ void take_task(const model::TaskState& task, JobView& out) {
             if (const auto status = client::parse_http_status_event(event.driver_message)) {
                 out.http_status = status;
             }
-        } else if (event.message.contains("max_run_duration")) {
+        } else if (model::recorded_failure_cause(event) == FailureCause::RunDuration) {
             out.error = event.message;
         } else if (event.type == "Driver Failure" || event.type == "Setup Failure" ||
                    event.type == "Failed Validation") {

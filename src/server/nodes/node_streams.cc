@@ -5,6 +5,7 @@
 #include "server/nodes/node_evals.h"
 #include "server/nodes/node_probes.h"
 #include "state/commands/node.h"
+#include "state/features.h"
 #include "state/queries/network.h"
 #include "state/queries/sticky_disks.h"
 
@@ -79,6 +80,15 @@ bool is_old_news(const model::AllocStatus& report, const state::Snapshot& snapsh
     return (!tells_health || report.deployment_status->healthy == alloc->healthy()) &&
            (!report.network_status || report.network_status == alloc->details().network_status) &&
            state::PackedStates(report.task_states).bytes() == alloc->row().task_states.bytes();
+}
+
+/// Older servers would drop the facts, and might then apply a report differently.
+void drop_handover_facts(std::vector<model::AllocStatus>& reports) {
+    for (model::AllocStatus& report : reports) {
+        for (auto& [name, task] : report.task_states) {
+            task.handover = Box<model::HandoverFacts>();
+        }
+    }
 }
 
 /// Maximum number of times that agents take a node ID over from one that is still connected.
@@ -549,6 +559,9 @@ void NodeStreams::propose_reports(const Now& at) {
             break;
         }
         reports_held_ -= next.reports.size();
+        if (!state::has_handover_facts(at.snapshot)) {
+            drop_handover_facts(next.reports);
+        }
         const auto first =
             next.reports.empty() ? std::nullopt : at.snapshot.alloc(next.reports.front().alloc_id);
         if (is_state_whole && first && reporting.insert(first->node_id()).second) {

@@ -1,5 +1,6 @@
 #include "server/nodes/predecessors.h"
 
+#include "model/allocation/handover_facts.h"
 #include "model/allocation/instance_data.h"
 #include "model/allocation/volume_claim.h"
 #include "model/host_volume.h"
@@ -11,7 +12,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <ranges>
 #include <set>
 #include <string>
 
@@ -50,9 +50,7 @@ std::optional<AllocView> unconfirmed_owner(const state::Snapshot& snapshot, cons
         !is_ready_node(snapshot, owner->node_id())) {
         return std::nullopt;
     }
-    const bool has_waited = std::ranges::any_of(own.task_states(), [](const auto& task) {
-        return std::ranges::count(task.second.events, "Waiting", &model::TaskEvent::type) > 0;
-    });
+    const bool has_waited = model::handover_of(own.task_states()).has_waited;
     return has_waited || state::has_started(own) ? std::nullopt : owner;
 }
 
@@ -119,22 +117,6 @@ std::string why_disk_stays(
     return "";
 }
 
-/// Returns the reports of replaced data after which no task of the allocation has started.
-std::vector<std::string> unused_data_reports(const AllocView& alloc) {
-    std::vector<std::string> out;
-    for (const auto& [name, task] : alloc.task_states()) {
-        for (const model::TaskEvent& event : task.events | std::views::reverse) {
-            if (event.type == "Started") {
-                break;
-            }
-            if (event.type == model::kDataReplacedEvent) {
-                out.push_back(event.message);
-            }
-        }
-    }
-    return out;
-}
-
 void offer_disk(
     const state::Snapshot& snapshot,
     const AllocView& own,
@@ -148,7 +130,7 @@ void offer_disk(
     response.disk_from = disk.owner;
     response.node_id = disk.node_id;
     if (const auto owner = snapshot.alloc(disk.owner)) {
-        response.replaced_data = unused_data_reports(*owner);
+        response.replaced_data = model::handover_of(owner->task_states()).unused_data_reports;
     }
     if (disk.reported_generation > disk.generation) {
         response.replaced_data.push_back(fmt::format(
@@ -309,6 +291,7 @@ protocol::AllocAnswer describe_predecessors(
     if (named == own.id()) {
         response.disk_needed = state::is_disk_needed(snapshot, own);
         response.disk_awaited = response.disk_needed && state::is_disk_awaited(snapshot, own);
+        response.disk_superseded = response.disk_needed && state::is_disk_superseded(snapshot, own);
         const state::StickyDisk* current = state::disk_to_continue(snapshot, own);
         response.disk_generation = current != nullptr ? current->generation : 0;
     }

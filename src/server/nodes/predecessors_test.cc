@@ -195,9 +195,19 @@ TEST_F(Predecessors, ASupersededDiskIsKeptForADay) {
     const Uuid first = run_first();
     admin.drain(cluster.node_of(first).node.id, hours(1));
     cluster.advance(state::kSupersededDiskKept - minutes(1));
-    EXPECT_TRUE(survives_collection(first));
+    ASSERT_TRUE(cluster.snapshot().alloc(first).has_value());
     EXPECT_TRUE(answer_for(first).disk_needed);
-    cluster.advance(minutes(2));
+    cluster.advance(hours(1));
+    EXPECT_FALSE(cluster.snapshot().alloc(first).has_value());
+    EXPECT_EQ(state::disk_owned_by(cluster.snapshot(), first), nullptr);
+}
+
+TEST_F(Predecessors, ASupersededDiskYieldsToItsNodeAndToAnOperator) {
+    const Uuid first = run_first();
+    EXPECT_FALSE(answer_for(first).disk_superseded);
+    admin.drain(cluster.node_of(first).node.id, hours(1));
+    cluster.advance(minutes(1));
+    EXPECT_TRUE(answer_for(first).disk_superseded);
     EXPECT_FALSE(survives_collection(first));
     EXPECT_EQ(state::disk_owned_by(cluster.snapshot(), first), nullptr);
 }

@@ -1,5 +1,6 @@
 #include "state/apply/disk_records.h"
 
+#include "model/allocation/handover_facts.h"
 #include "model/allocation/instance_data.h"
 #include "model/runs/steps.h"
 #include "state/apply/applying.h"
@@ -70,15 +71,6 @@ void make_current(Heap& heap, Tables& tables, StickyDisk disk, WallTime now) {
     store_disk(heap, tables, std::move(disk));
 }
 
-/// If the event has been dropped from the report, the old copy is merely kept for longer.
-bool has_taken_over(const AllocView& alloc, const Uuid& from) {
-    return std::ranges::any_of(alloc.task_states(), [&](const auto& task) {
-        return std::ranges::any_of(task.second.events, [&](const model::TaskEvent& event) {
-            return event.type == model::kDiskEvent && event.message.contains(from.str());
-        });
-    });
-}
-
 void record_start(Applying& a, const AllocView& alloc) {
     StickyDisk disk = new_disk(alloc);
     const StickyDisk* current = current_disk(a.tables(), disk, disk.is_canary);
@@ -91,7 +83,7 @@ void record_start(Applying& a, const AllocView& alloc) {
     const Uuid before = current != nullptr ? current->owner : Uuid{};
     make_current(a.heap(), a.tables(), std::move(disk), a.time());
     if (a.tables().sticky_disks.find<StickyDiskByOwner>({before}) != nullptr &&
-        has_taken_over(alloc, before)) {
+        model::handover_of(alloc.task_states()).disk_from == before) {
         erase_disk(a.heap(), a.tables(), before);
     }
 }

@@ -141,6 +141,13 @@ bool is_disk_needed(const Snapshot& snapshot, const AllocView& alloc) {
            (!is_reported || unreleased_disk(snapshot, alloc) != nullptr);
 }
 
+bool is_disk_superseded(const Snapshot& snapshot, const AllocView& alloc) {
+    const StickyDisk* disk =
+        model::has_sticky_disk(alloc.group()) ? disk_owned_by(snapshot, alloc.id()) : nullptr;
+    return disk != nullptr && !disk->superseded_at.is_zero() &&
+           alloc.row().stop_proof == StopProof::Driver;
+}
+
 bool keeps_disk(const Snapshot& snapshot, const AllocView& alloc, WallTime now) {
     const StickyDisk* disk = unreleased_disk(snapshot, alloc);
     if (disk == nullptr) {
