@@ -5,6 +5,7 @@
 #include "drivers/containerd/api.h"
 #include "drivers/containerd/exec.h"
 #include "drivers/containerd/image_user.h"
+#include "drivers/containerd/image_volumes.h"
 #include "drivers/containerd/images.h"
 #include "drivers/oci/new_volumes.h"
 #include "drivers/oci/oci_files.h"
@@ -53,6 +54,33 @@ long oom_kills_in(const std::string& path) {
     const std::string text = path.empty() ? "" : io::read_file(path, 4096).value_or("");
     const std::size_t at = text.find("oom_kill ");
     return at == std::string::npos ? 0 : std::strtol(text.c_str() + at + 9, nullptr, 10);
+}
+
+/// Gives a volume that the job created the image's files while it is empty, as Docker does.
+Result<void> fill_new_volume(
+    const client::TaskMount& mount, const std::vector<std::string>& layers
+) {
+    if (mount.created_volume.empty()) {
+        return {};
+    }
+    // Two tasks that share a volume must not both fill it.
+    static std::mutex filling;
+    const std::scoped_lock lock(filling);
+    if (!volume_needs_files(mount.host_path)) {
+        return {};
+    }
+    const auto filled = fill_volume(mount.host_path, [&] {
+        return copy_from_image(layers, mount.task_path, mount.host_path);
+    });
+    if (!filled) {
+        return fail(
+            filled.error().code,
+            "cannot populate the volume {} from the image: {}",
+            mount.created_volume,
+            filled.error().message
+        );
+    }
+    return {};
 }
 
 /// What the log program is told: one line each.
@@ -277,6 +305,7 @@ Result<std::shared_ptr<ContainerdTasks::Task>> ContainerdTasks::make(const clien
         find_image_user(layers, plan.user.empty() ? image.config.user : plan.user)
     );
     for (const client::TaskMount& mount : spec.mounts) {
+        NL_TRY_VOID(fill_new_volume(mount, layers));
         if (!mount.created_volume.empty() && !mount.read_only &&
             volume_needs_owner(mount.host_path)) {
             give_volume_to(mount.host_path, user);
@@ -346,7 +375,8 @@ void ContainerdTasks::recover(const client::TaskHandle& handle, Ticket ticket) {
                 return;
             }
             task = std::make_shared<Task>();
-            task->kept = std::move(*kept);
+            task->kept =
+                handle.state.empty() ? Kept{handle.id, container_name(handle.id), ""} : std::move(*kept);
             std::istringstream words(io::read_file(folder(handle.id) + "/exit").value_or(""));
             task->ended = static_cast<bool>(
                 words >> task->result.exit_code >> task->result.finished_at.unix_ns >>

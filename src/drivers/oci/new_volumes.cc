@@ -49,6 +49,23 @@ void give_volume_to(const std::string& volume, const TaskUser& user) {
     }
 }
 
+Result<void> fill_volume(const std::string& volume, const std::function<Result<void>()>& copy) {
+    NL_TRY(
+        const int created,
+        open_beneath(volume, kPopulatingMarker, O_RDONLY | O_CREAT | O_NONBLOCK, 0600)
+    );
+    const io::UniqueFd marker(created);
+    const auto flush = [&]() -> Result<void> {
+        return ::syncfs(marker.get()) == 0 ? Result<void>() : from_errno("sync " + volume, errno);
+    };
+    NL_TRY_VOID(flush());
+    NL_TRY_VOID(copy());
+    NL_TRY_VOID(flush());
+    NL_TRY_VOID(io::remove_file(volume + "/" + kPopulatingMarker));
+    // If a crash brought the marker back, the next start would overwrite the task's changes.
+    return flush();
+}
+
 bool volume_needs_files(const std::string& volume) {
     std::error_code unreadable;
     return std::filesystem::is_empty(volume, unreadable) ||

@@ -15,6 +15,9 @@ bool volume_needs_owner(const std::string& volume);
 /// Changes the owner of the directory itself. Does nothing if the agent may not change owners.
 void give_volume_to(const std::string& volume, const TaskUser& user);
 
+/// Runs `copy`, and makes its files durable. Until then, volume_needs_files() stays true.
+Result<void> fill_volume(const std::string& volume, const std::function<Result<void>()>& copy);
+
 /// Returns true if the volume is empty, or if populate_volume() did not finish.
 bool volume_needs_files(const std::string& volume);
 /// Durably copies the directory `source`, which is relative to `task_dir`, into the volume. Follows

@@ -168,6 +168,15 @@ def test_a_user_has_only_added_capabilities_and_owns_a_new_volume(place):
     assert text == "CapEff:\t0000000000000400\nwritten\n"
 
 
+def test_a_new_volume_gets_the_images_files_once(place):
+    _, agent = place
+    volume = {"Volumes": {"new": {"Name": "new", "Type": "host", "Source": "ctr-filled", "Create": True}}}
+    mounts = [{"Volume": "new", "Destination": "/bin"}]
+    # The shell itself comes from the volume.
+    assert said(agent, "ctr-fill", "test -L /bin/cat && echo one > /bin/mark && busybox rm /bin/cat && echo filled", group=volume, VolumeMounts=mounts) == "filled\n"
+    assert said(agent, "ctr-fill", "test -e /bin/mark -a ! -e /bin/cat && echo kept", group=volume, VolumeMounts=mounts) == "kept\n"
+
+
 def test_the_images_own_command_and_arguments(place):
     _, agent = place
     assert said(agent, "ctr-own", "", {"image": IMAGE}) == "from the image\n"
