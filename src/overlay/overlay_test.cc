@@ -2,6 +2,7 @@
 #include "overlay/names.h"
 #include "overlay/ruleset.h"
 #include "overlay/selector.h"
+#include "overlay/silent_nodes.h"
 
 #include <gtest/gtest.h>
 
@@ -98,6 +99,34 @@ TEST_F(Overlay, AnUnhealthyInstanceKeepsOnlyItsTcpConnections) {
     put_instance(false);
     EXPECT_FALSE(is_stale(view, local_policy(view), {true, at(2, 3), kService, {at(1, 3), 5432}}));
     EXPECT_TRUE(is_stale(view, local_policy(view), {false, at(2, 3), kService, {at(1, 3), 5432}}));
+}
+
+TEST_F(Overlay, AServiceAvoidsASilentNodeUnlessItHasNoOther) {
+    const std::string service = "service/default/shop-db";
+    SilentNodes nodes;
+    nodes.select(view);
+    EXPECT_TRUE(nodes.is_idle());
+    put("other",
+        Instance{
+            .service = service, .node = id(2), .address = at(2, 3), .port = 5432, .healthy = true
+        });
+    nodes.select(view);
+    TunnelStatistics statistics{{"2", {.received_bytes = 1}}};
+    for (int i = 0; i <= SilentNodes::kUnansweredProbesMax; ++i) {
+        EXPECT_TRUE(nodes.update(view, statistics).silent.empty());
+    }
+    view.take_changes();
+    view.set_silent(nodes.update(view, statistics).silent);
+    EXPECT_TRUE(view.take_changes().services.contains(service));
+    EXPECT_EQ(backends_of(view, service), (std::vector<Target>{{at(1, 3), 5432}}));
+    Flow flow{true, at(1, 3), kService, {at(2, 3), 5432}};
+    EXPECT_FALSE(is_stale(view, local_policy(view), flow)) << "the fault may be a short one";
+    flow.is_answered = false;
+    EXPECT_TRUE(is_stale(view, local_policy(view), flow));
+    put_instance(false);
+    EXPECT_EQ(backends_of(view, service), (std::vector<Target>{{at(2, 3), 5432}}));
+    ++statistics["2"].received_bytes;
+    EXPECT_TRUE(nodes.update(view, statistics).silent.empty());
 }
 
 TEST_F(Overlay, AChangeTouchesOnlyItsOwnElements) {

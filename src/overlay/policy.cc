@@ -22,11 +22,16 @@ std::vector<Target> backends_of(const View& view, const std::string& service) {
     const Uuid self = view.self()->id;
     std::set<Target> with_port;
     std::set<Target> without_port;
-    for (const Instance* one : view.instances_of(service)) {
+    const std::vector<const Instance*> instances = view.instances_of(service);
+    const auto responds = [&](const Instance* one) {
+        return one->healthy && !view.silent().contains(one->node);
+    };
+    const bool any_responds = std::ranges::any_of(instances, responds);
+    for (const Instance* one : instances) {
         // A connection is translated once in each router, so a local host port is named directly.
         const Address address =
             one->node == self && one->bound_to != 0 ? one->bound_to : one->address;
-        if (one->healthy) {
+        if (any_responds ? responds(one) : one->healthy) {
             (one->port != 0 ? with_port : without_port).emplace(address, one->port);
         }
     }
@@ -76,8 +81,11 @@ bool allows(const View& view, const Policy& policy, Address source, Target targe
 }
 
 bool is_stale(const View& view, const Policy& policy, const Flow& flow) {
-    // A UDP flow never ends by itself, so it cannot be drained.
-    if (!flow.is_tcp && service_range(view.config()->range).contains(flow.called) &&
+    // A UDP flow never ends by itself, so it cannot be drained. A call that a silent node has not
+    // answered goes to another instance with its next SYN.
+    const Node* node = view.node_at(flow.target.first);
+    const bool is_stuck = !flow.is_answered && node != nullptr && view.silent().contains(node->id);
+    if ((!flow.is_tcp || is_stuck) && service_range(view.config()->range).contains(flow.called) &&
         std::ranges::none_of(backends_of(view, view.owner_of(flow.called)), [&](const Target& one) {
             return one == flow.target || one == Target{flow.target.first, 0};
         })) {
@@ -87,7 +95,6 @@ bool is_stale(const View& view, const Policy& policy, const Flow& flow) {
     if (!view.config()->range.contains(address)) {
         return false;
     }
-    const Node* node = view.node_at(address);
     if (node == nullptr || node->down) {
         return true;
     }

@@ -19,9 +19,12 @@ struct Flow {
     /// The destination before and after address translation.
     Address called{};
     Target target{};
+    /// False until the target has sent a packet.
+    bool is_answered{true};
 };
 
-/// Returns the healthy instances of a service. Either all of them have ports or none has.
+/// Returns the healthy instances of a service, without those on silent nodes unless no other is
+/// left. Either all of them have ports or none has.
 std::vector<Target> backends_of(const View& view, const std::string& service);
 Policy local_policy(const View& view);
 bool allows(const View& view, const Policy& policy, Address source, Target target);

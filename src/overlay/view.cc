@@ -47,6 +47,18 @@ void View::apply(const Entry& entry) {
     update(peers_, entry);
 }
 
+void View::set_silent(std::set<Uuid> nodes) {
+    if (nodes == silent_) {
+        return;
+    }
+    for (const auto& [key, instance] : instances_) {
+        if (nodes.contains(instance.node) != silent_.contains(instance.node)) {
+            changes_.services.insert(instance.service);
+        }
+    }
+    silent_ = std::move(nodes);
+}
+
 void View::index_owner(const std::string& key, Address address, bool add) {
     if (add) {
         owners_[address] = key;

@@ -37,6 +37,10 @@ public:
     void apply(const Entry& entry);
     Changes take_changes() { return std::exchange(changes_, {}); }
 
+    /// Records which nodes do not respond to this one (silent_nodes.h).
+    void set_silent(std::set<Uuid> nodes);
+    const std::set<Uuid>& silent() const { return silent_; }
+
     /// These return null if there is no such record.
     const Config* config() const { return lookup(configs_, key_of<Config>()); }
     const Node* self() const { return lookup(nodes_, key_of<Node>(self_.str())); }
@@ -88,6 +92,7 @@ private:
     /// An address can appear twice while the entries that move it are being applied.
     std::map<std::string, std::multiset<Address>> callers_;
     std::map<Address, std::string> owners_;
+    std::set<Uuid> silent_;
     Changes changes_;
 };
 

@@ -15,6 +15,7 @@ namespace {
 constexpr Duration kHostSurveyInterval = seconds(10);
 constexpr Duration kLinkCheckInterval = seconds(5);
 constexpr Duration kFlowCheckInterval = milliseconds(900);
+constexpr Duration kSilenceCheckInterval = milliseconds(900);
 constexpr Duration kDataPlaneRetryMin = milliseconds(500);
 constexpr Duration kDataPlaneRetryMax = seconds(30);
 constexpr Duration kRejectionRetention = hours(1);
@@ -67,6 +68,9 @@ Result<void> DataPlane::run_steps(const std::string& server) {
         NL_TRY(router_, Router::open(*self, config.range));
     }
     const bool topology_changed = changes.topology;
+    if (topology_changed || !changes.services.empty() || !report_.ready) {
+        silent_nodes_.select(*view_);
+    }
     NL_TRY_VOID(update_rules(std::move(changes)));
     NL_TRY_VOID(update_interfaces());
     if (topology_changed || !report_.connecting.empty() || io::now() >= links_at_) {
@@ -79,6 +83,7 @@ Result<void> DataPlane::run_steps(const std::string& server) {
     if (keeps_adopted_state()) {
         return surveyed;
     }
+    NL_TRY_VOID(avoid_silent_nodes());
     for (auto& [alloc, attachment] : attachments_) {
         // One allocation's failure must not delay changes for the others.
         if (const auto updated = update_attachment(alloc, attachment); !updated && surveys) {
@@ -226,6 +231,22 @@ Result<void> DataPlane::update_links() {
     });
     linked_.insert(output.connected.begin(), output.connected.end());
     return {};
+}
+
+Result<void> DataPlane::avoid_silent_nodes() {
+    if (io::now() < silence_at_ || (silent_nodes_.is_idle() && view_->silent().empty())) {
+        return {};
+    }
+    silence_at_ = io::now() + kSilenceCheckInterval;
+    NL_TRY(const auto statistics, router_->tunnel().statistics());
+    auto output = silent_nodes_.update(*view_, statistics);
+    std::ranges::for_each(output.probes, probe_router);
+    if (output.silent == view_->silent()) {
+        return {};
+    }
+    view_->set_silent(std::move(output.silent));
+    flows_at_ = {};
+    return update_rules(view_->take_changes());
 }
 
 Result<overlay::Address> DataPlane::attach(const Uuid& alloc, const std::string& net_namespace) {

@@ -4,6 +4,7 @@
 
 #include "drivers/overlay/router.h"
 #include "overlay/ruleset.h"
+#include "overlay/silent_nodes.h"
 
 namespace nl::drivers {
 
@@ -53,6 +54,7 @@ private:
     Result<void> update_rules(overlay::Changes changes);
     Result<void> update_interfaces();
     Result<void> update_links();
+    Result<void> avoid_silent_nodes();
     Result<void> update_attachment(const Uuid& alloc, Attachment& attachment);
     Result<void> inspect_flows();
     bool keeps_adopted_state() const { return !is_current_ && router_->was_adopted(); }
@@ -67,6 +69,7 @@ private:
     Router::Settings settings_;
     overlay::Ruleset ruleset_;
     overlay::LinkMonitor links_;
+    overlay::SilentNodes silent_nodes_;
     std::set<Uuid> linked_;
     std::map<Uuid, Attachment> attachments_;
     /// The rejected calls by source and target, and when each was last seen.
@@ -78,6 +81,7 @@ private:
     Instant survey_at_;
     Instant links_at_;
     Instant flows_at_;
+    Instant silence_at_;
     Instant retry_at_;
     Duration retry_delay_;
 };

@@ -6,6 +6,7 @@
 #include "overlay/ruleset.h"
 
 #include <arpa/inet.h>
+#include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
@@ -87,7 +88,11 @@ Result<void> delete_flows(
             .called = wire_address(inner_attribute(original, CTA_TUPLE_IP, CTA_IP_V4_DST)),
             .target =
                 {wire_address(inner_attribute(reply, CTA_TUPLE_IP, CTA_IP_V4_SRC)),
-                 wire_port(inner_attribute(reply, CTA_TUPLE_PROTO, CTA_PROTO_SRC_PORT))}
+                 wire_port(inner_attribute(reply, CTA_TUPLE_PROTO, CTA_PROTO_SRC_PORT))},
+            .is_answered = (ntohl(io::netlink::read_as<std::uint32_t>(
+                                io::netlink::find_attribute(message, CTA_STATUS, sizeof(nfgenmsg))
+                            )) &
+                            IPS_SEEN_REPLY) != 0
         };
         if (!is_stale(flow)) {
             continue;

@@ -85,6 +85,24 @@ def test_calls_are_balanced_over_healthy_instances(site):
         assert site.caller.call(address) == "refused"
 
 
+def test_calls_avoid_a_silent_node_before_it_is_down(site):
+    spread = 'count = 2\nconstraint {\ndistinct_hosts = true\n}\nconstraint {\nattribute = "${node.unique.name}"\noperator = "!="\nvalue = "a"\n}'
+    site.submit(site.job("pair", None, CHECK, port="p", group=spread))
+    allocs, address = site.allocs("pair", 2), site.address("pair")
+    until("calls to reach both instances", lambda: {site.caller.call(address) for _ in range(30)} == {one.id for one in allocs})
+    # Only the tunnel is cut, so the servers never give the node up.
+    site.hosts[2].sh("nft 'table ip cut { chain in { type filter hook input priority -1; udp dport 4649 drop; }; }'")
+    try:
+        def only_one():
+            first = site.caller.call(address)
+            return first in {one.id for one in allocs} and all(site.caller.call(address) == first for _ in range(20))
+        with within(10):
+            until("calls to reach only the other instance", only_one)
+    finally:
+        site.hosts[2].sh("nft delete table ip cut")
+    until("calls to reach both instances again", lambda: {site.caller.call(address) for _ in range(30)} == {one.id for one in allocs})
+
+
 def test_a_rolling_update_fails_no_call(site):
     site.submit(site.job("roll", "b", CHECK, group=f"count = 2\n{FAST_UPDATE}"))
     old, address, done, seen = site.allocs("roll", 2), site.address("roll"), threading.Event(), set()
