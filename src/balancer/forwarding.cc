@@ -181,6 +181,25 @@ bool is_repeatable(std::string_view method) {
     return std::ranges::find(kRepeatable, method) != kRepeatable.end();
 }
 
+bool is_preflight(const Head& request) {
+    return request[request.method] == "OPTIONS" && request.body == BodyKind::None &&
+           !request.value("origin").empty() &&
+           !request.value("access-control-request-method").empty();
+}
+
+std::size_t find_own_path(std::string_view location, std::string_view authority) {
+    for (const std::string_view start : {"http://", "https://", "//"}) {
+        if (is_same(location.substr(0, start.size()), start)) {
+            const std::size_t path = location.find('/', start.size());
+            const bool is_own =
+                path != std::string_view::npos &&
+                is_same(location.substr(start.size(), path - start.size()), authority);
+            return is_own ? path : std::string_view::npos;
+        }
+    }
+    return location.starts_with('/') ? 0 : std::string_view::npos;
+}
+
 void write_request(
     const Head& request,
     const Destination& to,
@@ -211,7 +230,8 @@ void write_request(
     }
     if (request.body == BodyKind::Chunked) {
         append_field(out, "Transfer-Encoding", "chunked");
-    } else if (!request.value(FieldKind::ContentLength).empty()) {
+    } else if (request.body == BodyKind::Length ||
+               !request.value(FieldKind::ContentLength).empty()) {
         fmt::format_to(std::back_inserter(out), "Content-Length: {}\r\n", request.length);
     }
     out += "X-Forwarded-For: ";

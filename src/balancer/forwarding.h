@@ -46,6 +46,12 @@ bool requests_upgrade(const Head& request);
 /// Returns true if the method is idempotent (RFC 9110 9.2.2).
 bool is_repeatable(std::string_view method);
 
+/// Returns true if a browser asks whether a page of another origin may send a request.
+bool is_preflight(const Head& request);
+/// Returns where the path begins in the Location of a response, or npos if it is relative or leads
+/// to another host than `authority`.
+std::size_t find_own_path(std::string_view location, std::string_view authority);
+
 /// Writes the upstream request head to `out`, removing the path prefix `strip`.
 void write_request(
     const Head& request,

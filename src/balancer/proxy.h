@@ -61,6 +61,8 @@ struct ProxyOptions {
     /// The networks of trusted proxies in front of this one.
     std::vector<Network> trusted;
     ProxyLimits limits;
+    /// Where request bodies are kept until their length is known.
+    std::string spool_directory{"."};
     /// How long to retry a port that is in use, because the previous agent may still be exiting.
     Duration bind_timeout{};
     /// Returns the meter that records a service's request metrics. Called once for each service in

@@ -8,18 +8,21 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <linux/filter.h>
 #include <netinet/in.h>
 #include <openssl/bn.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <array>
 #include <atomic>
 #include <functional>
+#include <future>
 #include <list>
 #include <mutex>
 #include <thread>
@@ -171,6 +174,17 @@ public:
         }
     }
     int port() const { return port_; }
+    /// Makes the kernel drop every packet to the instance, as if its machine had no power.
+    void set_silent(bool is_silent) {
+        const std::lock_guard lock(mutex_);
+        sock_filter verdict{BPF_RET | BPF_K, 0, 0, is_silent ? 0U : UINT32_MAX};
+        const sock_fprog program{1, &verdict};
+        std::list<int> all = open_;
+        all.push_back(fd_);
+        for (const int fd : all) {
+            EXPECT_EQ(::setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program), 0);
+        }
+    }
 
     std::atomic<int> connections{0};
 
@@ -221,6 +235,7 @@ protected:
         options.https = {"127.0.0.1:0"};
         options.tcp = {"127.0.0.1:0"};
         options.limits = limits;
+        options.spool_directory = ::testing::TempDir();
         auto started = Proxy::start(std::move(options));
         ASSERT_TRUE(started) << started.error().message;
         proxy_ = std::move(*started);
@@ -236,6 +251,17 @@ protected:
             all.push_back({"default", "web", {"127.0.0.1", port, is_local_}, {tag}, 1});
         }
         proxy_->publish(routes_.update(all, io::now()));
+    }
+    void publish_with(int port, const std::string& tag, const routing::Options& options) {
+        auto route = routing::read_tag(tag).value().value();
+        route.options = 1;
+        routing::Instance one{
+            "default", "web", {"127.0.0.1", port, true}, {routing::write_tag(route)}, 1
+        };
+        one.info = std::make_shared<const routing::InstanceInfo>(
+            routing::InstanceInfo{.options = {options}}
+        );
+        proxy_->publish(routes_.update({one}, io::now()));
     }
     int http() const { return ports_[0]; }
     int https() const { return ports_[1]; }
@@ -302,6 +328,201 @@ TEST_F(ProxyTest, RepeatsWhatAnEndingInstanceDidNotAnswer) {
         client.send(get("/"));
         EXPECT_THAT(client.read_message(), EndsWith("ok"));
     }
+}
+
+constexpr std::string_view kEmptyPost =
+    "POST / HTTP/1.1\r\nHost: www.example.org\r\nContent-Length: 0\r\n\r\n";
+constexpr std::string_view kChunkedPost =
+    "POST / HTTP/1.1\r\nHost: www.example.org\r\nTransfer-Encoding: chunked\r\n";
+
+/// Waits for `span`, or until the peer sends something. Returns true if it has stayed quiet.
+bool stays_quiet(const Wire& wire, Duration span) {
+    pollfd input{.fd = wire.fd(), .events = POLLIN, .revents = 0};
+    return ::poll(&input, 1, static_cast<int>(span.ms())) == 0;
+}
+
+TEST_F(ProxyTest, AvoidsASilentInstanceOnPooledAndNewConnections) {
+    for (const bool is_pooled : {true, false}) {
+        Instance dead(echo("dead"));
+        Instance live(echo("live"));
+        ports_.clear();
+        // Neither timeout can be what ends the wait.
+        start({.connect_timeout = minutes(1)});
+        publish({dead.port(), live.port()});
+        Wire client = Wire::to(http());
+        for (int i = 0; is_pooled && i < 2; ++i) {
+            client.send(get("/"));
+            client.read_message();
+        }
+        dead.set_silent(true);
+        for (int i = 0; i < 4; ++i) {
+            client.send(is_pooled ? get("/") : std::string(kEmptyPost));
+            ASSERT_THAT(client.read_message(), HasSubstr("\r\n\r\nlive\n"));
+        }
+    }
+}
+
+TEST_F(ProxyTest, RepeatsAGetButNoPostThatASilentInstanceMayHaveReceived) {
+    for (const bool is_post : {true, false}) {
+        std::promise<void> received;
+        Instance dead([&](Wire& wire) {
+            wire.read_message();
+            received.set_value();
+            wire.read_all();
+        });
+        Instance live(echo("live"));
+        ports_.clear();
+        start();
+        publish({dead.port()});
+        Wire client = Wire::to(http());
+        client.send(is_post ? std::string(kEmptyPost) : get("/"));
+        received.get_future().wait();
+        dead.set_silent(true);
+        publish({dead.port(), live.port()});
+        EXPECT_THAT(client.read_message(), StartsWith(is_post ? "HTTP/1.1 502 " : "HTTP/1.1 200 "));
+        EXPECT_EQ(live.connections, is_post ? 0 : 1);
+    }
+}
+
+TEST_F(ProxyTest, WaitsForASlowInstanceAndForTheLastOne) {
+    const auto slow = [](Wire& wire) {
+        wire.read_message();
+        stays_quiet(wire, seconds(4));
+        wire.send("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok");
+    };
+    Instance one(slow);
+    Instance two(slow);
+    start();
+    publish({one.port(), two.port()});
+    Wire client = Wire::to(http());
+    client.send(get("/"));
+    EXPECT_THAT(client.read_message(), EndsWith("ok"));
+    EXPECT_EQ(one.connections + two.connections, 1);
+
+    Instance last(echo("last"));
+    publish({last.port()});
+    Wire other = Wire::to(http());
+    other.send(kEmptyPost);
+    other.read_message();
+    last.set_silent(true);
+    other.send(kEmptyPost);
+    EXPECT_TRUE(stays_quiet(other, seconds(4)));
+    last.set_silent(false);
+    EXPECT_THAT(other.read_message(), HasSubstr("\r\n\r\nlast\n"));
+}
+
+TEST_F(ProxyTest, GivesAChunkedBodyALength) {
+    Instance web(echo("one"));
+    start();
+    publish({web.port()});
+    Wire client = Wire::to(http());
+    for (const std::size_t size : {std::size_t{0}, std::size_t{5}, std::size_t{3} << 20}) {
+        std::string body;
+        std::string chunks;
+        while (body.size() < size) {
+            const std::string part = fmt::format("{:05}", body.size());
+            body += part;
+            chunks += fmt::format("{:x}\r\n{}\r\n", part.size(), part);
+        }
+        client.send(fmt::format(
+            "{}Content-Type: application/json\r\nExpect: 100-continue\r\n\r\n", kChunkedPost
+        ));
+        EXPECT_THAT(client.read_message(), StartsWith("HTTP/1.1 100 "));
+        client.send(chunks);
+        EXPECT_TRUE(size != 5 || stays_quiet(client, seconds(2))) << "a document is not a stream";
+        client.send("0\r\n\r\n");
+        const std::string seen = client.read_message();
+        EXPECT_TRUE(seen.ends_with("\r\n\r\n" + body));
+        EXPECT_TRUE(seen.contains(fmt::format("Content-Length: {}\r\n", body.size())));
+        EXPECT_FALSE(seen.contains("chunked") || seen.contains("Expect"));
+    }
+}
+
+TEST_F(ProxyTest, ForwardsAStreamBeforeItsEnd) {
+    Instance web([](Wire& wire) {
+        wire.read_to("ping\r\n");
+        wire.send("HTTP/1.1 200 OK\r\nContent-Length: 8\r\n\r\npong");
+        wire.send(wire.read_to("0\r\n\r\n") == "4\r\nmore\r\n0\r\n\r\n" ? "done" : "lost");
+    });
+    start();
+    publish({web.port()});
+    Wire client = Wire::to(http());
+    client.send(fmt::format("{}\r\n4\r\nping\r\n", kChunkedPost));
+    EXPECT_THAT(client.read_to("pong"), EndsWith("pong"));
+    client.send("4\r\nmore\r\n0\r\n\r\n");
+    EXPECT_EQ(client.read(4), "done");
+}
+
+TEST_F(ProxyTest, NeverSendsChunksToAServerThatCannotReadThem) {
+    Instance web([](Wire& wire) { wire.send("HTTP/1.0 200 OK\r\n\r\n" + wire.read_message()); });
+    start();
+    publish({web.port()});
+    Wire first = Wire::to(http());
+    first.send(get("/", "Connection: close\r\n"));
+    first.read_all();
+    Wire client = Wire::to(http());
+    client.send(fmt::format("{}Connection: close\r\n\r\n2\r\nab\r\n", kChunkedPost));
+    EXPECT_TRUE(stays_quiet(client, seconds(2)));
+    client.send("2\r\ncd\r\n0\r\n\r\n");
+    EXPECT_THAT(client.read_all(), HasSubstr("\r\n\r\nabcd"));
+}
+
+TEST_F(ProxyTest, LetsOnlyPreflightsPassWithoutAPassword) {
+    Instance web(echo("one"));
+    start();
+    const auto status = [&](std::string_view method, std::string_view fields) {
+        Wire client = Wire::to(http());
+        client.send(fmt::format("{} / HTTP/1.1\r\nHost: www.example.org\r\n{}\r\n", method, fields)
+        );
+        return client.read_message().substr(9, 3);
+    };
+    const std::string asks = "Origin: https://a.test\r\nAccess-Control-Request-Method: PUT\r\n";
+    routing::Options options{.users = {{"ann", "hash"}}};
+    publish_with(web.port(), "urlprefix-www.example.org/", options);
+    EXPECT_EQ(status("OPTIONS", asks), "401");
+    options.allow_preflight = true;
+    publish_with(web.port(), "urlprefix-www.example.org/", options);
+    EXPECT_EQ(status("OPTIONS", asks), "200");
+    EXPECT_EQ(status("OPTIONS", ""), "401");
+    EXPECT_EQ(status("GET", asks), "401");
+}
+
+TEST_F(ProxyTest, RestoresTheStrippedPathInRedirects) {
+    Instance web([](Wire& wire) {
+        const std::string request = wire.read_message();
+        const std::size_t at = request.find("Go: ") + 4;
+        wire.send(fmt::format(
+            "HTTP/1.1 302 Found\r\nConnection: close\r\nContent-Length: 0\r\nLocation: {}\r\n\r\n",
+            request.substr(at, request.find('\r', at) - at)
+        ));
+    });
+    start();
+    const auto redirect = [&](std::string_view location) {
+        Wire client = Wire::to(http());
+        client.send(get("/shop/docs", fmt::format("Go: {}\r\n", location)));
+        client.read_to("Location: ");
+        const std::string line = client.read_to("\r\n");
+        return line.substr(0, line.find('\r'));
+    };
+    const std::string shop = "urlprefix-www.example.org/shop strip=/shop";
+    publish({web.port()}, shop);
+    EXPECT_EQ(redirect("/login?to=/"), "/shop/login?to=/");
+    EXPECT_EQ(redirect("http://www.example.org/"), "http://www.example.org/shop/");
+    for (const char* same : {"/shop/cart", "cart", "//other.test/", "https://other.test/login"}) {
+        EXPECT_EQ(redirect(same), same);
+    }
+    const routing::Target target{"127.0.0.1", web.port(), true};
+    proxy_->publish(routes_.update(
+        {{"default", "web", target, {shop}, 1},
+         {"default", "home", target, {"urlprefix-www.example.org/"}, 2}},
+        io::now()
+    ));
+    EXPECT_EQ(redirect("/login"), "/login") << "it may be meant for the service at /";
+    EXPECT_EQ(redirect("/docs/"), "/shop/docs/");
+    publish_with(web.port(), shop, {.rewrite_redirects = true});
+    EXPECT_EQ(redirect("/login"), "/shop/login");
+    publish_with(web.port(), shop, {.rewrite_redirects = false});
+    EXPECT_EQ(redirect("/docs/"), "/docs/");
 }
 
 TEST_F(ProxyTest, WaitsForAnInstance) {

@@ -113,6 +113,9 @@ void Session::step() {
         case Stage::Head:
             read_request();
             break;
+        case Stage::Buffering:
+            buffer_body();
+            break;
         case Stage::Exchange:
             exchange();
             break;
@@ -271,6 +274,10 @@ void Session::begin_request() {
 }
 
 void Session::forward_request() {
+    if (should_buffer_body()) {
+        begin_buffering();
+        return;
+    }
     const Head& head = request_.head();
     sent_.clear();
     write_request(head, to_, caller_, view_->entry.route.strip, sent_);
@@ -442,11 +449,11 @@ void Session::forward_request_body() {
         return to.is_broken() ? has_started_response_ : to.has_buffer_space();
     };
     while (!has_body_done_ && takes() && bytes_since_yield_ < kBytesBeforeYield) {
-        if (!has_input()) {
+        if (!spool_ && !has_input()) {
             return;
         }
         deadline_ = io::now() + (is_grpc_ ? response_timeout() : worker_.limits().body_timeout);
-        if (!forward_request_chunk()) {
+        if (!(spool_ ? forward_spooled_chunk() : forward_request_chunk())) {
             return;
         }
     }
@@ -484,18 +491,22 @@ bool Session::forward_request_chunk() {
         has_body_done_ = request_.has_all_chunks();
         needs_more_ = !has_body_done_;
     }
-    up_->link().write(chunk);
-    is_kept_ = is_kept_ && sent_.size() + chunk.size() <= kRepeatBytesMax;
+    send_request_bytes(chunk);
+    in_.erase(0, used);
+    return true;
+}
+
+void Session::send_request_bytes(std::string_view bytes) {
+    up_->link().write(bytes);
+    is_kept_ = is_kept_ && sent_.size() + bytes.size() <= kRepeatBytesMax;
     if (is_kept_) {
-        sent_ += chunk;
+        sent_ += bytes;
     } else {
         empty(sent_);
     }
-    in_.erase(0, used);
     if (has_body_done_) {
         deadline_ = io::now() + response_timeout();
     }
-    return true;
 }
 
 void Session::reject(int status, std::string_view text, std::string_view fields) {
@@ -530,6 +541,7 @@ void Session::end_exchange() {
     empty(sent_);
     empty(chunks_);
     empty(head_out_);
+    spool_.reset();
     gzip_.reset();
     recording_.reset();
     replay_.reset();
@@ -587,6 +599,9 @@ void Session::sweep(Instant reached) {
     } else if (!caller_.is_http2 && !client_.is_flushed() && client_.has_delivered_more()) {
         note_delivery(reached);
     }
+    if (stage_ == Stage::Exchange || stage_ == Stage::Tunnel) {
+        watch_instance(reached);
+    }
     if (stage_ == Stage::Closed || reached < deadline_) {
         return;
     }
@@ -595,6 +610,9 @@ void Session::sweep(Instant reached) {
             keep_ = false;
             is_head_ = false;
             reject(408, "timed out waiting for the complete request");
+            break;
+        case Stage::Buffering:
+            end_buffering();
             break;
         case Stage::Waiting:
             if (entrypoint_.tcp_port != 0) {
@@ -647,7 +665,7 @@ void Session::drain() {
 }
 
 void Session::close() {
-    if (stage_ == Stage::Exchange || stage_ == Stage::Waiting) {
+    if (stage_ == Stage::Exchange || stage_ == Stage::Waiting || stage_ == Stage::Buffering) {
         log_access(has_started_response_ ? response_.head().status : kStatusAborted);
     }
     if (std::exchange(stage_, Stage::Closed) == Stage::Closed) {

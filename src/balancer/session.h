@@ -8,6 +8,7 @@
 // An HTTP/2 connection has one session for its socket, and one for each stream
 // (http2_connection.h).
 
+#include "balancer/body_spool.h"
 #include "balancer/compression.h"
 #include "balancer/forwarding.h"
 #include "balancer/link.h"
@@ -70,6 +71,8 @@ private:
         Head,
         /// Waiting for the password check.
         Authenticating,
+        /// Collecting a request body that has no length.
+        Buffering,
         /// Waiting for an instance to become available.
         Waiting,
         Exchange,
@@ -102,6 +105,8 @@ private:
     void exchange();
     void forward_request_body();
     bool forward_request_chunk();
+    /// Sends a part of the request body, and keeps it for a retry if the request is small.
+    void send_request_bytes(std::string_view bytes);
     void linger();
     /// Responds from the proxy itself instead of forwarding the request.
     void reject(int status, std::string_view text, std::string_view fields = {});
@@ -119,12 +124,33 @@ private:
     void send_body(std::string_view chunk, bool is_last);
     void on_response_eof();
     void finish_response();
-    void instance_failed();
+    /// Returns true if HTTP allows sending the request to another instance now.
+    bool may_send_again() const;
+    /// Retries the request if possible. `what` completes the error message otherwise.
+    void instance_failed(std::string_view what = "closed the connection without a response");
     void release_upstream(bool reusable);
     void to_client(std::string_view bytes);
     void enter_tunnel();
     void tunnel();
     bool pass(Link& from, Link& to);
+
+    // Defined in session_silence.cc.
+    routing::Stake stake() const;
+    bool has_other_instance(Instant reached) const;
+    /// Leaves the instance if its machine is silent and another one can take over.
+    void watch_instance(Instant reached);
+
+    // Defined in session_buffering.cc.
+    void identify_server(const Head& response);
+    bool should_buffer_body() const;
+    void begin_buffering();
+    void extend_buffering(Instant reached);
+    void buffer_body();
+    /// Handles the deadline of a body that is still incomplete.
+    void end_buffering();
+    void forward_buffered();
+    /// Returns false if the session was closed.
+    bool forward_spooled_chunk();
 
     // Defined in session_options.cc.
     const routing::Options* options() const { return view_ ? view_->entry.options.get() : nullptr; }
@@ -143,6 +169,8 @@ private:
     /// Returns the response head with the route's options applied. Also starts compression if it
     /// applies.
     Head edit_response(Head response, const routing::Options& rules);
+    /// Returns the response's Location with the stripped path restored, or "" to leave it alone.
+    std::string restored_location(const Head& response) const;
     void log_access(int status) const;
 
     // Defined in session_assets.cc.
@@ -189,6 +217,13 @@ private:
     std::string sent_;
     bool is_kept_{false};
     int times_sent_{0};
+    /// The part of a body without a length that has been read but not forwarded.
+    std::unique_ptr<BodySpool> spool_;
+    bool is_spool_chunked_{false};
+    /// The body must never be forwarded in chunks.
+    bool needs_length_{false};
+    /// When the body counts as a stream at the latest; Instant::max() if it cannot be one.
+    Instant stream_after_;
 
     // The upstream service and connection.
     std::shared_ptr<ServiceView> view_;

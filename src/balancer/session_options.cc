@@ -97,7 +97,7 @@ void Session::admit_request(const routing::Options& rules) {
         );
     } else if (!check_body_size(head.length)) {
         return;
-    } else if (rules.users.empty()) {
+    } else if (rules.users.empty() || (rules.allow_preflight && is_preflight(head))) {
         forward_request();
     } else {
         authenticate(rules, client);
@@ -202,6 +202,31 @@ Head Session::edit_response(Head response, const routing::Options& rules) {
         }
     }
     return response;
+}
+
+std::string Session::restored_location(const Head& response) const {
+    std::string_view prefix = view_->entry.route.strip;
+    prefix = prefix.substr(0, prefix.find_last_not_of('/') + 1);
+    if (prefix.empty() || !to_.path.starts_with(prefix)) {
+        return {};
+    }
+    const std::string_view location = response.value("location");
+    const std::size_t at = find_own_path(location, to_.authority);
+    if (at == std::string_view::npos) {
+        return {};
+    }
+    const std::string_view target = location.substr(at);
+    const std::string_view path = target.substr(0, target.find_first_of("?#"));
+    // The application may have added X-Forwarded-Prefix itself.
+    if (path.starts_with(prefix) && (path.size() == prefix.size() || path[prefix.size()] == '/')) {
+        return {};
+    }
+    // A redirect may be meant for another service of the host, or of a proxy in front.
+    const bool adds_slash = fmt::format("{}{}", prefix, path) == to_.path + "/";
+    const bool is_broken = !caller_.is_trusted && (adds_slash || !worker_.find(to_.host, path));
+    const bool is_wanted =
+        options() != nullptr ? options()->rewrite_redirects.value_or(is_broken) : is_broken;
+    return is_wanted ? fmt::format("{}{}{}", location.substr(0, at), prefix, target) : "";
 }
 
 void Session::log_access(int status) const {

@@ -98,6 +98,7 @@ bool Session::read_response_head() {
         return true;
     }
     routing::note_success(up_->backend()->load);
+    identify_server(head);
     if (replace_missing_asset(head)) {
         return false;
     }
@@ -113,6 +114,13 @@ void Session::start_response(const Head& head) {
     std::optional<Head> edited;
     if (options() != nullptr) {
         edited = edit_response(head, *options());
+    }
+    if (const std::string location = restored_location(edited ? *edited : head);
+        !location.empty()) {
+        if (!edited) {
+            edited = head;
+        }
+        edited->set("Location", location);
     }
     const bool is_http10 = request_.head().version < 11;
     response_framing_ = head.body;
@@ -244,7 +252,14 @@ void Session::release_upstream(bool reusable) {
     head_out_.clear();
 }
 
-void Session::instance_failed() {
+bool Session::may_send_again() const {
+    const Head& head = request_.head();
+    const bool said_nothing = up_in_.empty() && response_.head().text.empty();
+    return !is_sent_ ||
+           (is_kept_ && said_nothing && times_sent_ < kSentMax && is_repeatable(head[head.method]));
+}
+
+void Session::instance_failed(std::string_view what) {
     if (is_asking_other_version_) {
         ask_other_version();
         return;
@@ -252,7 +267,7 @@ void Session::instance_failed() {
     const std::shared_ptr<Backend> backend = up_->backend();
     const bool was_sent = is_sent_;
     const bool was_reused = up_->is_reused();
-    const bool said_nothing = up_in_.empty() && response_.head().text.empty();
+    const bool may_repeat = may_send_again();
     release_upstream(false);
     if (was_reused) {
         // This pooled connection was stale, so the others may be too.
@@ -261,9 +276,6 @@ void Session::instance_failed() {
         routing::note_failure(backend->load, io::now());
         tried_.push_back(backend.get());
     }
-    const Head& head = request_.head();
-    const bool may_repeat = !was_sent || (is_kept_ && said_nothing && times_sent_ < kSentMax &&
-                                          is_repeatable(head[head.method]));
     if (may_repeat) {
         // A long request may have outlived all instances that existed when it started.
         refresh_view();
@@ -273,7 +285,7 @@ void Session::instance_failed() {
         choose_instance();
         return;
     }
-    reject(502, fmt::format("upstream {} closed the connection without a response", to_.host));
+    reject(502, fmt::format("upstream {} {}", to_.host, what));
 }
 
 /// Returns true if any data was relayed.

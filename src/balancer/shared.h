@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <atomic>
 #include <mutex>
+#include <set>
 #include <string>
 #include <unordered_map>
 
@@ -80,6 +81,18 @@ struct Shared {
         });
     }
 
+    /// Records that the service's server is of a kind that cannot read chunked requests.
+    void note_needs_length(const routing::Owner& service) {
+        const std::lock_guard lock(lengths_mutex);
+        if (needing_length.size() < routing::Routes::kRememberedMax) {
+            needing_length.insert(service);
+        }
+    }
+    bool needs_length(const routing::Owner& service) {
+        const std::lock_guard lock(lengths_mutex);
+        return needing_length.contains(service);
+    }
+
     ProxyOptions options;
     Certificates certificates;
     /// The port suffix for HTTPS redirects, or "" for the default port.
@@ -94,6 +107,10 @@ struct Shared {
     Admission streams{options.limits};
     std::mutex rates_mutex;
     routing::RateLimiter rates;
+    std::mutex lengths_mutex;
+    std::set<routing::Owner> needing_length;
+    /// See BodySpool.
+    std::atomic<std::uint64_t> spooled_bytes{0};
     AssetCache assets;
     PasswordChecker passwords;
 };

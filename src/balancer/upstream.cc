@@ -16,6 +16,20 @@
 #include <utility>
 
 namespace nl::balancer {
+namespace {
+
+/// Trying a silent instance delays a request, so that is done less often than after a refusal.
+constexpr std::uint32_t kFailuresOfSilence = 3;
+/// Linux's highest value. The sessions decide when to give a connection up.
+constexpr int kKeepaliveProbesMax = 127;
+/// Linux's default.
+constexpr int kUsualKeepaliveSeconds = 7200;
+
+void set_tcp_option(int fd, int option, int value) {
+    ::setsockopt(fd, IPPROTO_TCP, option, &value, sizeof value);
+}
+
+}  // namespace
 
 bool may_connect(const io::peer::SocketAddress& address, bool is_local) {
     in6_addr at{};
@@ -40,6 +54,15 @@ bool may_connect(const io::peer::SocketAddress& address, bool is_local) {
         return is_local;
     }
     return !IN6_IS_ADDR_LINKLOCAL(&at) && !IN6_IS_ADDR_MULTICAST(&at);
+}
+
+void Backend::note_silence(Instant now) {
+    silent_at = now;
+    if (load.backoff_until <= now) {
+        load.failures = std::max(load.failures, kFailuresOfSilence);
+        routing::note_failure(load, now);
+    }
+    drop_idle();
 }
 
 void Backend::drop_idle() {
@@ -116,6 +139,7 @@ std::unique_ptr<io::peer::Stream> Upstream::make_stream(bool is_http2) {
 
 void Upstream::serve(Session& session) {
     session_ = &session;
+    serving_since_ = io::now();
     if (http2_ != nullptr) {
         http2_->start_request();
     }
@@ -140,6 +164,38 @@ void Upstream::close() {
     }
 }
 
+routing::Silence Upstream::probe(Instant now) {
+    routing::Silence out;
+    tcp_info info{};
+    socklen_t size = sizeof info;
+    if (state_ == State::Open && ::getsockopt(fd_, IPPROTO_TCP, TCP_INFO, &info, &size) == 0) {
+        if (!std::exchange(is_probing_, true)) {
+            const auto every = static_cast<int>(routing::kSilenceProbeInterval.ms() / 1000);
+            set_tcp_option(fd_, TCP_KEEPCNT, kKeepaliveProbesMax);
+            set_tcp_option(fd_, TCP_KEEPINTVL, every);
+            set_tcp_option(fd_, TCP_KEEPIDLE, every);
+        }
+        const std::uint32_t ago = std::min(info.tcpi_last_ack_recv, info.tcpi_last_data_recv);
+        backend_->heard_at = std::max(backend_->heard_at, now - milliseconds(ago));
+        out.retransmissions = info.tcpi_retransmits;
+        out.probes = info.tcpi_probes;
+    }
+    out.quiet = now - std::max(serving_since_, backend_->heard_at);
+    out.is_suspected = backend_->is_suspected();
+    return out;
+}
+
+void Upstream::stop_probing() {
+    if (std::exchange(is_probing_, false)) {
+        set_tcp_option(fd_, TCP_KEEPIDLE, kUsualKeepaliveSeconds);
+    }
+}
+
+void Upstream::discard_unsent() const {
+    const ::linger at_once{.l_onoff = 1, .l_linger = 0};
+    ::setsockopt(fd_, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+}
+
 void Upstream::on_ready(std::uint32_t events) {
     if (state_ == State::Connecting) {
         int error = 0;
@@ -150,6 +206,9 @@ void Upstream::on_ready(std::uint32_t events) {
         } else if ((events & EPOLLOUT) != 0) {
             state_ = State::Open;
         }
+    }
+    if (state_ == State::Open && (events & EPOLLERR) == 0) {
+        backend_->heard_at = io::now();
     }
     link_.on_events(http2_ != nullptr ? http2_->on_events(events) : events);
     const bool is_stale = http2_ != nullptr ? !http2_->is_reusable()

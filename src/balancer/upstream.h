@@ -7,6 +7,7 @@
 #include "io/peer/reactor.h"
 #include "io/peer/resolve.h"
 #include "routing/balance.h"
+#include "routing/silence.h"
 #include "routing/table.h"
 
 #include <memory>
@@ -44,7 +45,15 @@ struct Backend {
     bool is_listed{false};
     /// Identifies the instance in the cookie of a sticky session.
     std::string sticky_id;
+    /// True once a response has shown what kind of server it is.
+    bool is_identified{false};
+    /// When its machine was last known to be alive, and when a connection last found it silent.
+    Instant heard_at;
+    Instant silent_at;
 
+    bool is_suspected() const { return silent_at > heard_at; }
+    /// Makes requests avoid the instance while there are others.
+    void note_silence(Instant now);
     void drop_idle();
     void drop_idle_since(Instant then);
 };
@@ -76,6 +85,12 @@ public:
     /// Detaches the session, and returns the connection to the pool if it is `reusable`.
     void release(bool reusable);
     void close();
+    /// Has the kernel probe the connection from now on, and returns what it has found so far.
+    routing::Silence probe(Instant now);
+    /// Ends the probes, which would burden a stream that is idle for long.
+    void stop_probing();
+    /// Makes closing the connection discard its unsent data, which must not arrive much later.
+    void discard_unsent() const;
 
     void on_ready(std::uint32_t events) override;
 
@@ -94,7 +109,9 @@ private:
     State state_{State::Connecting};
     Session* session_{nullptr};
     bool is_reused_{false};
+    bool is_probing_{false};
     Instant idle_since_;
+    Instant serving_since_;
 };
 
 }  // namespace nl::balancer

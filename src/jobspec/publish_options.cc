@@ -184,6 +184,13 @@ bool has_publish_options(const model::TaskGroup& group) {
     });
 }
 
+bool has_forwarding_options(const model::TaskGroup& group) {
+    return std::ranges::any_of(publish_blocks(group), [](const model::ServicePublish* block) {
+        return block->buffer_requests.has_value() || block->rewrite_redirects.has_value() ||
+               block->allow_preflight;
+    });
+}
+
 Result<routing::Options> publish_options(const model::ServicePublish& publish) {
     routing::Options out{
         .compress = publish.compress,
@@ -193,8 +200,17 @@ Result<routing::Options> publish_options(const model::ServicePublish& publish) {
         .response_timeout = publish.response_timeout,
         .sticky = publish.sticky,
         .maintenance = publish.maintenance,
-        .access_log = publish.access_log
+        .access_log = publish.access_log,
+        .buffer_requests = publish.buffer_requests,
+        .rewrite_redirects = publish.rewrite_redirects,
+        .allow_preflight = publish.allow_preflight
     };
+    if (publish.allow_preflight && publish.basic_auth.empty()) {
+        return fail(ErrorCode::InvalidArgument, "allow_preflight requires basic_auth");
+    }
+    if (publish.rewrite_redirects.value_or(false) && !publish.strip_path) {
+        return fail(ErrorCode::InvalidArgument, "rewrite_redirects requires strip_path");
+    }
     for (const auto& [name, value] : publish.headers) {
         NL_TRY_VOID(check_response_header(name, value));
     }

@@ -455,6 +455,15 @@ Result<void> check_registration(
     if (std::ranges::any_of(job.task_groups, jobspec::has_publish_options) && !state::has_publish_options(context.state)) {
         problems.push_back(fmt::format("job \"{}\" sets options in a publish block, which not all servers support; upgrade them first", job.id));
     }
+    if (std::ranges::any_of(job.task_groups, jobspec::has_forwarding_options) &&
+        !state::has_forwarding_options(context.state)) {
+        problems.push_back(fmt::format(
+            "job \"{}\" sets buffer_requests, rewrite_redirects or allow_preflight, which the "
+            "cluster does not support yet; {}",
+            job.id,
+            state::kRaiseLevelAdvice
+        ));
+    }
     if (is_published(job) && !state::has_publishing(context.state)) {
         problems.push_back(fmt::format(
             "job \"{}\" publishes a service, which not all servers support; upgrade them first", job.id

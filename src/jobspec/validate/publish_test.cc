@@ -74,6 +74,8 @@ TEST(Publish, MistakesAreNamed) {
     EXPECT_THAT(refusal("publish { hosts = [\"a b\"] }"), HasSubstr("invalid host \"a b\""));
     EXPECT_THAT(refusal("publish { hosts = [\"\"] }"), HasSubstr("omit hosts"));
     EXPECT_THAT(refusal("publish { path = \"shop\" }"), HasSubstr("path \"shop\" must begin"));
+    EXPECT_THAT(refusal("publish { allow_preflight = true }"), HasSubstr("requires basic_auth"));
+    EXPECT_THAT(refusal("publish { rewrite_redirects = true }"), HasSubstr("requires strip_path"));
     EXPECT_THAT(refusal("publish { port = 70000 }"), HasSubstr("port 70000 must be from 1 to"));
     EXPECT_THAT(
         refusal("publish {\n port = 5432\n path = \"/\"\n }"),
