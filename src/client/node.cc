@@ -25,6 +25,8 @@ constexpr Duration kServiceResumeTimeout = seconds(30);
 constexpr Duration kContactStoredEvery = seconds(5);
 /// How long a restarted agent may try to reach the servers before it enforces expired leases.
 constexpr Duration kReconnectBeforeLeases = seconds(5);
+/// With less free space than this, an allocation that exceeds its ephemeral disk may be stopped.
+constexpr std::uint64_t kShortOfDiskBytes = std::uint64_t{1} << 30;
 
 model::AllocStatus finished_without_us(const Uuid& id, WallTime at) {
     model::AllocStatus status;
@@ -154,8 +156,12 @@ std::optional<std::pair<Uuid, std::string>> Node::find_blocker(const AllocRunner
         return std::nullopt;
     }
     const auto blocker = [&](const AllocRunner& other) -> std::optional<std::string> {
-        if (&other == &r || other.terminal()) {
+        if (&other == &r) {
             return std::nullopt;
+        }
+        if (other.terminal()) {
+            return other.may_hold_ports() ? reason_to_wait_for_port(r.alloc(), other.alloc())
+                                          : std::nullopt;
         }
         return reason_to_wait(
             r.alloc(),
@@ -315,6 +321,7 @@ void Node::handle(const SessionDown&, Effects& out) {
     full_set_.reset();
     open_calls_.clear();
     deferred_calls_.clear();
+    restart_calls_.clear();
     batcher_.session_lost();
     services_.session_lost();
     watches_.session_lost();
@@ -367,6 +374,10 @@ void Node::handle(FromServer& event, Effects& out) {
     }
     if (frame.cancel) {
         csi_->calls.cancel(frame.cancel->call);
+        // The restart itself goes on.
+        std::erase_if(restart_calls_, [&](const auto& one) {
+            return one.second == frame.cancel->call;
+        });
         std::erase_if(deferred_calls_, [&](const DeferredCall& one) {
             return one.call.call == frame.cancel->call;
         });
@@ -625,6 +636,7 @@ void Node::after(AllocRunner& r, Effects& out) {
         report(r);
     }
     note_due(id, r.deadline());
+    answer_restarts(r, out);
     if (model::stop_on_client_after(r.group()).ns > 0 && !r.terminal()) {
         leased_.insert(id);
     } else {
@@ -660,7 +672,18 @@ void Node::after(AllocRunner& r, Effects& out) {
 std::vector<Uuid> Node::collectable() const {
     std::vector<Uuid> out;
     for (const Uuid& id : finished_) {
-        if (!runners_.at(id)->keeps_disk()) {
+        const AllocRunner& r = *runners_.at(id);
+        if (!r.keeps_disk() && !r.may_hold_ports()) {
+            out.push_back(id);
+        }
+    }
+    return out;
+}
+
+std::vector<Uuid> Node::superseded() const {
+    std::vector<Uuid> out;
+    for (const Uuid& id : finished_) {
+        if (runners_.at(id)->has_superseded_disk()) {
             out.push_back(id);
         }
     }
@@ -687,6 +710,8 @@ void Node::remove_now(const Uuid& id, Effects& out) {
     if (unreported && !at->second->to_be_removed()) {
         store_last_report(*at->second, out);
     }
+    RunnerContext c = context(out);
+    at->second->release_disk(c);
     if (at->second->uses_csi()) {
         forget_csi(id, out);
     }
@@ -748,8 +773,14 @@ void Node::handle(const DriverEvent& event, Effects& out) {
     }
     if (AllocRunner* r = runner(event.id.alloc)) {
         RunnerContext c = context(out);
+        const bool held_ports = r->may_hold_ports();
         r->on_driver(c, event);
+        const bool has_freed_ports = held_ports && !r->may_hold_ports();
         after(*r, out);
+        if (has_freed_ports) {
+            release_held(event.id.alloc, out);
+            collect_garbage(options_.gc_max_allocs, out);
+        }
     }
 }
 
@@ -799,13 +830,35 @@ void Node::handle(const VaultDone& event, Effects& out) {
 void Node::handle(const DiskRoom& event, Effects& out) {
     const bool full = event.used > options_.gc_disk_usage_threshold ||
                       event.inodes_used > options_.gc_inode_usage_threshold;
-    const std::size_t count = full ? collectable().size() : 0;
-    if (count == 0) {
+    if (!full) {
         return;
     }
-    collect_garbage(count - std::min(count, options_.gc_parallel_destroys), out);
+    if (const std::size_t count = collectable().size(); count > 0) {
+        collect_garbage(count - std::min(count, options_.gc_parallel_destroys), out);
+    } else if (const std::vector<Uuid> old_disks = superseded(); !old_disks.empty()) {
+        out.log.push_back(fmt::format(
+            "allocation {}: deleting its superseded sticky disk, because the node's disk is full",
+            old_disks.front()
+        ));
+        remove_now(old_disks.front(), out);
+    } else {
+        relieve_disk(event, out);
+        return;
+    }
     // What they left may be enough; if not, the next reading says so.
     disk_due_ = now_.instant + seconds(1);
+}
+
+void Node::relieve_disk(const DiskRoom& room, Effects& out) {
+    const auto excess = [](const auto& entry) { return entry.second->disk_excess(); };
+    const auto worst = std::ranges::max_element(runners_, {}, excess);
+    // An allocation whose excess is smaller than what is left is not why the disk is full.
+    if (room.free_bytes < kShortOfDiskBytes && worst != runners_.end() &&
+        excess(*worst) > room.free_bytes) {
+        RunnerContext c = context(out);
+        worst->second->fail_for_disk(c);
+        after(*worst->second, out);
+    }
 }
 
 void Node::handle(const Tick&, Effects& out) {

@@ -197,6 +197,12 @@ private:
     void answer(std::uint64_t call, Bytes item, Effects& out);
     /// Returns the finished allocations whose files may be removed, oldest first.
     std::vector<Uuid> collectable() const;
+    /// Returns the finished allocations whose sticky disks are superseded, oldest first.
+    std::vector<Uuid> superseded() const;
+    /// Fails the allocation that exceeds its ephemeral disk most, if that helps a full node.
+    void relieve_disk(const DiskRoom& room, Effects& out);
+    void serve_restart(const protocol::Call& call, Effects& out);
+    void answer_restarts(AllocRunner& r, Effects& out);
     void collect_garbage(std::size_t keep, Effects& out);
     void remove_now(const Uuid& id, Effects& out);
     void store_last_report(const AllocRunner& r, Effects& out);
@@ -273,6 +279,9 @@ private:
     /// Drivers that have not been fingerprinted yet: the node says hello when none is left.
     std::set<std::string, std::less<>> fingerprints_due_;
     std::set<std::uint64_t> open_calls_;
+    /// The calls of this session that wait for a restart, by RestartRequest::id.
+    std::map<std::uint64_t, std::uint64_t> restart_calls_;
+    std::uint64_t last_restart_id_ = 0;
     struct DeferredCall {
         protocol::Call call;
         Instant until;

@@ -152,16 +152,9 @@ void Node::serve(const protocol::Call& call, Effects& out) {
         case SetMetadata:
             serve_meta(call, out);
             return;
-        case Restart: {
-            AllocRunner& r = *runner(request.alloc_id);
-            end_call(
-                call.call,
-                r.restart(c, request.task, request.all_tasks, request.no_shutdown_delay),
-                out
-            );
-            after(r, out);
+        case Restart:
+            serve_restart(call, out);
             return;
-        }
         case Signal: {
             AllocRunner& r = *runner(request.alloc_id);
             const auto number = parse_signal(request.signal.empty() ? "SIGTERM" : request.signal);
@@ -205,10 +198,37 @@ void Node::serve(const protocol::Call& call, Effects& out) {
     open_read(call, out);
 }
 
+void Node::serve_restart(const protocol::Call& call, Effects& out) {
+    const protocol::CallRequest& request = call.request;
+    AllocRunner& r = *runner(request.alloc_id);
+    RunnerContext c = context(out);
+    const std::uint64_t id = ++last_restart_id_;
+    const auto accepted =
+        r.request_restart(c, {id, {request.task, request.all_tasks, request.no_shutdown_delay}});
+    if (accepted) {
+        restart_calls_.emplace(id, call.call);
+    } else {
+        end_call(call.call, accepted, out);
+    }
+    after(r, out);
+}
+
+void Node::answer_restarts(AllocRunner& r, Effects& out) {
+    for (const RestartResult& one : r.take_restart_results()) {
+        if (const auto waiting = restart_calls_.extract(one.id); !waiting.empty()) {
+            end_call(waiting.mapped(), one.result, out);
+        }
+    }
+}
+
 Result<void> Node::collect(const Uuid& alloc, Effects& out) {
     if (alloc.is_nil()) {
         collect_garbage(0, out);
-    } else if (runner(alloc)->settled() && runner(alloc)->keeps_disk()) {
+        for (const Uuid& id : superseded()) {
+            remove_now(id, out);
+        }
+    } else if (runner(alloc)->settled() && runner(alloc)->keeps_disk() &&
+               !runner(alloc)->has_superseded_disk()) {
         return fail(
             ErrorCode::FailedPrecondition,
             "allocation \"{}\" has a sticky disk that its job still needs; purge the job to "
@@ -217,6 +237,7 @@ Result<void> Node::collect(const Uuid& alloc, Effects& out) {
         );
     } else if (runner(alloc)->settled()) {
         remove_now(alloc, out);
+        release_held(alloc, out);
     } else {
         return fail(ErrorCode::FailedPrecondition, "allocation \"{}\" is still running", alloc);
     }

@@ -643,10 +643,9 @@ TEST(Node, ARestartRightAfterAnotherWaitsForTheTask) {
         w.call(request);
         w.call(request);
         w.call(request);
-        for (const protocol::CallEnd& end : w.call_ends) {
-            EXPECT_EQ(end.message, "");
-        }
         w.exit(id, "main", 0);
+        EXPECT_EQ(w.call_ends.size(), 1U);
+        w.advance(seconds(1));
         EXPECT_EQ(w.started.size(), 2U);
         EXPECT_EQ(w.last_state(id, "main").restarts, 1);
         // It is up, and restarted once more for those who asked meanwhile.
@@ -655,6 +654,10 @@ TEST(Node, ARestartRightAfterAnotherWaitsForTheTask) {
         EXPECT_EQ(w.started.size(), 3U);
         EXPECT_EQ(w.last_state(id, "main").restarts, 2);
         EXPECT_TRUE(w.runs(id, "main"));
+        EXPECT_EQ(w.call_ends.size(), 3U);
+        for (const protocol::CallEnd& end : w.call_ends) {
+            EXPECT_EQ(end.message, "");
+        }
         w.takes_its_time = false;
         w.push_stop(id);
         request.task = "main";
@@ -693,10 +696,11 @@ TEST(Node, AllTasksStartOverInTheirOrder) {
     request.alloc_id = id;
     request.all_tasks = true;
     w.call(request);
-    EXPECT_EQ(w.call_ends.at(0).error, 0U);
+    EXPECT_TRUE(w.call_ends.empty());
     EXPECT_TRUE(w.runs(id, "init"));
     EXPECT_FALSE(w.runs(id, "main"));
     w.exit(id, "init", 0);
+    EXPECT_EQ(w.call_ends.at(0).error, 0U);
     EXPECT_TRUE(w.runs(id, "main"));
     EXPECT_EQ(w.last_state(id, "init").restarts, 1U);
     EXPECT_EQ(w.reported[id].client_status, AllocClientStatus::Running);

@@ -11,6 +11,8 @@
 namespace nl::client {
 namespace {
 
+constexpr std::size_t kShortAllocId = 8;
+
 bool are_of_one_job(const model::Allocation& a, const model::Allocation& b) {
     return a.job_id == b.job_id && a.namespace_ == b.namespace_;
 }
@@ -116,12 +118,28 @@ std::optional<std::string> reason_to_wait(
         std::ranges::find(preempted, other.alloc.id) == preempted.end()) {
         return std::nullopt;
     }
-    constexpr std::size_t kShortId = 8;
     return fmt::format(
         "Waiting for allocation {} to stop{}",
-        other.alloc.id.str().substr(0, kShortId),
+        other.alloc.id.str().substr(0, kShortAllocId),
         resource.empty() ? "" : " using " + resource
     );
+}
+
+std::optional<std::string> reason_to_wait_for_port(
+    const model::Allocation& alloc, const model::Allocation& ended
+) {
+    const std::vector<std::int64_t> taken = host_ports_of(ended);
+    for (const std::int64_t port : host_ports_of(alloc)) {
+        if (std::ranges::find(taken, port) != taken.end()) {
+            return fmt::format(
+                "Waiting for the driver to remove the task of allocation {}, which may still use "
+                "port {}",
+                ended.id.str().substr(0, kShortAllocId),
+                port
+            );
+        }
+    }
+    return std::nullopt;
 }
 
 }  // namespace nl::client

@@ -31,4 +31,10 @@ std::optional<std::string> reason_to_wait(
     const model::Allocation& alloc, const model::TaskGroup& group, const Neighbor& other
 );
 
+/// Returns the same for an allocation that has ended, but whose process or container may be left.
+/// Only its ports matter.
+std::optional<std::string> reason_to_wait_for_port(
+    const model::Allocation& alloc, const model::Allocation& ended
+);
+
 }  // namespace nl::client

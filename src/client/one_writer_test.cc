@@ -1,6 +1,7 @@
 // An allocation starts only after those that share its data or ports have ended, and gets their
 // sticky disk.
 #include "client/testing/world.h"
+#include "model/allocation/handover_facts.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -189,6 +190,55 @@ TEST_F(OneWriter, AFullNodeKeepsADiskUntilTheServersReleaseIt) {
     EXPECT_TRUE(w.watches.empty());
 }
 
+TEST_F(OneWriter, AFullNodeGivesUpASupersededDisk) {
+    const Uuid id = w.push(with_sticky_disk());
+    w.reports_local_allocs = false;
+    w.exit(id, "main", 1);
+    w.tell(
+        protocol::WatchKind::Alloc,
+        protocol::AllocAnswer{
+            .gone = true, .locates_data = true, .disk_needed = true, .disk_superseded = true
+        }
+    );
+    w.feed(DiskRoom{.used = 50});
+    EXPECT_NE(w.node->alloc(id), nullptr);
+    w.feed(DiskRoom{.used = 99});
+    EXPECT_EQ(w.node->alloc(id), nullptr);
+    EXPECT_TRUE(w.watches.empty());
+}
+
+TEST_F(OneWriter, APortIsFreeOnlyWhenTheDriverHasRemovedItsTask) {
+    const auto with_port = [](model::Allocation& alloc) {
+        alloc.allocated_resources.ensure().shared.ensure().ports.push_back({"http", 80});
+    };
+    w.push_changed(alloc_id(1), service(), with_port);
+    w.destroy_error = Error{ErrorCode::Unavailable, "the engine is down"};
+    w.push_stop(alloc_id(1));
+    w.push_changed(alloc_id(2), service(), with_port);
+    w.advance(minutes(2));
+    EXPECT_EQ(w.reported[alloc_id(1)].client_status, model::AllocClientStatus::Complete);
+    EXPECT_FALSE(w.runs(alloc_id(2), "main"));
+    EXPECT_THAT(last_message(w, alloc_id(2)), HasSubstr("may still use port 80"));
+    w.destroy_error.reset();
+    w.advance(kStopGrace);
+    EXPECT_FALSE(w.runs(alloc_id(1), "main"));
+    EXPECT_TRUE(w.runs(alloc_id(2), "main"));
+}
+
+TEST_F(OneWriter, TheFactsOfAHandoverMatchWhatItsEventsSay) {
+    const Uuid id = push_after(w, with_sticky_disk(), 2, alloc_id(1));
+    w.tell(protocol::WatchKind::Alloc, disk_on_another_node());
+    Map<model::TaskState> tasks = w.reported[id].task_states;
+    ASSERT_TRUE(tasks.at("main").handover);
+    const model::HandoverFacts facts = model::handover_of(tasks);
+    EXPECT_EQ(facts.disk_from, disk_on_another_node().disk_from);
+    tasks.at("main").handover = Box<model::HandoverFacts>();
+    EXPECT_TRUE(model::handover_of(tasks) == facts) << "as a released node reports it";
+    tasks = w.reported[id].task_states;
+    tasks.at("main").events.clear();
+    EXPECT_TRUE(model::handover_of(tasks) == facts);
+}
+
 TEST_F(OneWriter, AWriterHasStoppedOnlyWhenItsDriverSaysSo) {
     const auto job = writer_of_volume("example", "single-node-single-writer");
     const Uuid first = w.push(job);
@@ -320,6 +370,31 @@ TEST_F(OneWriter, ALeaseRunsOnThroughARestartOfTheAgentAndEndsWithAKill) {
     w.boot();
     w.advance(seconds(12));
     EXPECT_EQ(std::get<CallStop>(w.calls.back().what).signal, 9);
+}
+
+TEST_F(OneWriter, ATaskWhoseStartWasInterruptedGetsItsKillTimeout) {
+    for (const bool has_process : {true, false}) {
+        const auto job = service();
+        job->task_groups[0].disconnect.ensure().stop_on_client_after = minutes(1);
+        w.holds_starts = true;
+        const Uuid id = w.push(job);
+        w.crash();
+        if (!has_process) {
+            w.running.clear();
+        }
+        w.boot();
+        w.connect();
+        w.push_stop(id);
+        if (has_process) {
+            EXPECT_EQ(
+                std::get<CallStop>(w.calls.back().what).timeout,
+                job->task_groups[0].tasks[0].kill_timeout
+            );
+            EXPECT_EQ(w.last_state(id, "main").state, "pending");
+            w.exit(id, "main", 0);
+        }
+        EXPECT_EQ(w.last_state(id, "main").state, "dead");
+    }
 }
 
 TEST_F(OneWriter, ARestartRepeatsASignalThatTheDriverCouldNotSend) {

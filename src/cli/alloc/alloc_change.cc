@@ -49,6 +49,7 @@ Result<int> run_alloc_change_restart(Context& context, Api& api) {
     if (!task.empty()) {
         NL_TRY(task, choose_task(context, alloc, task));
     }
+    api.allow_long_calls();
     const auto answer = api.put(
         {"client", "allocation", Doc(alloc)["ID"].text(), "restart"},
         {},

@@ -6,6 +6,8 @@
 
 #include <algorithm>
 #include <set>
+#include <span>
+#include <thread>
 
 namespace nl::cli {
 
@@ -18,6 +20,8 @@ constexpr Duration kPoll = seconds(1);
 constexpr std::int64_t kPollsBetweenSigns = 60;
 constexpr std::int64_t kMostPolls = 24 * 60 * 60;
 constexpr int kMostQuestions = 100;
+/// Each restart in progress takes a thread and a connection, and agents limit those of one client.
+constexpr std::size_t kConcurrentRestartsMax = 64;
 
 struct Plan {
     std::size_t batch_size{1};
@@ -208,38 +212,27 @@ private:
 
     int batches(const std::vector<const Value*>& chosen) {
         std::vector<Problem> all;
-        std::vector<Problem> here;
         bool canceled = false;
-        for (std::size_t i = 0; i < chosen.size(); ++i) {
+        for (std::size_t first = 0; first < chosen.size(); first += plan_.batch_size) {
             if (auto problem = active_deployment()) {
                 all.push_back(std::move(*problem));
                 break;
             }
-            if (i % plan_.batch_size == 0 && plan_.batch_size > 1) {
+            const auto batch =
+                std::span(chosen).subspan(first, std::min(plan_.batch_size, chosen.size() - first));
+            if (plan_.batch_size > 1) {
                 head(fmt::format(
                     "Restarting {} batch of {} allocations",
-                    ordinal(i / plan_.batch_size + 1),
-                    std::min(plan_.batch_size, chosen.size() - i)
+                    ordinal(first / plan_.batch_size + 1),
+                    batch.size()
                 ));
             }
-            for (Problem& problem : restart(*chosen[i])) {
-                problem.text = fmt::format(
-                    "Error restarting allocation \"{}\": {}",
-                    short_id(Doc(*chosen[i])["ID"]),
-                    problem.text
-                );
-                here.push_back(problem);
-                all.push_back(std::move(problem));
-            }
-            if (i + 1 == chosen.size()) {
+            const std::vector<Problem> here = restart_batch(batch);
+            all.insert(all.end(), here.begin(), here.end());
+            if (first + batch.size() == chosen.size()) {
                 break;
             }
-            if ((i + 1) % plan_.batch_size != 0) {
-                continue;
-            }
-            const Next next = after_batch(here);
-            here.clear();
-            if (next != Next::GoOn) {
+            if (const Next next = after_batch(here); next != Next::GoOn) {
                 canceled = next == Next::Canceled;
                 break;
             }
@@ -340,46 +333,90 @@ private:
         return std::nullopt;
     }
 
-    std::vector<Problem> restart(Doc alloc) {
-        if (context_.on("reschedule")) {
-            auto problem = replace(alloc);
-            return problem ? std::vector<Problem>{std::move(*problem)} : std::vector<Problem>{};
+    /// Returns when every allocation of the batch is running again, or has failed to.
+    std::vector<Problem> restart_batch(std::span<const Value* const> batch) {
+        std::vector<std::vector<Problem>> problems(batch.size());
+        std::vector<std::jthread> threads;
+        for (std::size_t i = 0; i < batch.size(); ++i) {
+            const Doc alloc(*batch[i]);
+            if (context_.on("reschedule")) {
+                if (auto problem = replace(alloc)) {
+                    problems[i].push_back(std::move(*problem));
+                }
+                continue;
+            }
+            if (threads.size() >= kConcurrentRestartsMax) {
+                threads[threads.size() - kConcurrentRestartsMax].join();
+            }
+            auto api = context_.open_api();
+            if (!api) {
+                problems[i].push_back({api.error().message, true});
+                continue;
+            }
+            (*api)->use_namespace(api_.settings().namespace_);
+            (*api)->allow_long_calls();
+            threads.emplace_back([&found = problems[i],
+                                  own = std::move(*api),
+                                  id = alloc["ID"].text(),
+                                  requests = announce(alloc)] {
+                found = restart_in_place(*own, id, requests);
+            });
         }
-        const auto tell = [&](const std::string& what) {
+        threads.clear();
+        std::vector<Problem> out;
+        for (std::size_t i = 0; i < batch.size(); ++i) {
+            for (Problem& problem : problems[i]) {
+                problem.text = fmt::format(
+                    "Error restarting allocation \"{}\": {}",
+                    short_id(Doc(*batch[i])["ID"]),
+                    problem.text
+                );
+                out.push_back(std::move(problem));
+            }
+        }
+        return out;
+    }
+
+    /// Prints what is restarted in the allocation, and returns the requests that do it.
+    std::vector<Value> announce(Doc alloc) const {
+        std::vector<Value> requests;
+        const auto add = [&](const std::string& task, const std::string& what) {
             say(fmt::format(
                 "Restarting {} in allocation \"{}\" for group \"{}\"",
                 what,
                 short_id(alloc["ID"]),
                 alloc["TaskGroup"].text()
             ));
-        };
-        const auto call = [&](const std::string& task) -> std::optional<Problem> {
             Value::Map body{{"TaskName", task}, {"AllTasks", context_.on("all-tasks")}};
             if (context_.on("no-shutdown-delay")) {
                 body["NoShutdownDelay"] = true;
             }
-            const auto answer = api_.put(
-                {"client", "allocation", alloc["ID"].text(), "restart"}, {}, std::move(body)
-            );
-            return answer ? std::nullopt : std::optional(problem_of(answer.error()));
+            requests.emplace_back(std::move(body));
         };
-        std::vector<Problem> out;
         if (plan_.tasks.empty()) {
-            tell(context_.on("all-tasks") ? "all tasks" : "running tasks");
-            if (auto problem = call("")) {
-                out.push_back(std::move(*problem));
-            }
-            return out;
+            add("", context_.on("all-tasks") ? "all tasks" : "running tasks");
         }
         for (const std::string& task : plan_.tasks) {
-            if (!has_task(alloc, task)) {
+            if (has_task(alloc, task)) {
+                add(task, fmt::format("task \"{}\"", task));
+            }
+        }
+        return requests;
+    }
+
+    /// The node responds to each request when the tasks are running again.
+    static std::vector<Problem> restart_in_place(
+        Api& api, const std::string& alloc, const std::vector<Value>& requests
+    ) {
+        std::vector<Problem> out;
+        for (const Value& request : requests) {
+            const auto answer = api.put({"client", "allocation", alloc, "restart"}, {}, request);
+            if (answer) {
                 continue;
             }
-            tell(fmt::format("task \"{}\"", task));
-            if (auto problem = call(task)) {
-                problem->text =
-                    fmt::format("Failed to restart task \"{}\": {}", task, problem->text);
-                out.push_back(std::move(*problem));
+            Problem& problem = out.emplace_back(problem_of(answer.error()));
+            if (const std::string task = Doc(request)["TaskName"].text(); !task.empty()) {
+                problem.text = fmt::format("Failed to restart task \"{}\": {}", task, problem.text);
             }
         }
         return out;
@@ -607,9 +644,9 @@ void add_job_restart_commands(Registry& registry) {
         .help(
             "Restarts the running tasks of every allocation of the job, a batch at a time. With "
             "-reschedule allocations\n"
-            "are stopped instead, and each batch waits until the replacements run. Stops before "
-            "the next batch if there\n"
-            "is a deployment.\n\n"
+            "are stopped instead. Each batch waits until its tasks or their replacements run. "
+            "Stops before the next\n"
+            "batch if there is a deployment.\n\n"
             "With -rolling, the servers replace the allocations as the job's migrate block allows. "
             "In a group with\n"
             "canaries, each successor starts first, and the old allocation stays if it fails."

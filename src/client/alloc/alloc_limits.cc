@@ -1,4 +1,4 @@
-// Enforces an allocation's max_run_duration and ephemeral disk limit.
+// Enforces an allocation's max_run_duration, and watches the size of its ephemeral disk.
 #include "client/alloc/alloc_runner.h"
 #include "client/lifecycle/task_events.h"
 #include "model/allocation/event_cause.h"
@@ -8,7 +8,67 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
 namespace nl::client {
+namespace {
+
+constexpr std::int64_t kBytesPerMegabyte = 1 << 20;
+/// Walking a small tree costs some 50 µs.
+constexpr Duration kMeasureEvery = seconds(10);
+/// The more allocations there are, the rarer each is measured: together not more often than this.
+constexpr Duration kBetweenMeasures = milliseconds(5);
+
+std::int64_t disk_size_mb(const model::TaskGroup& group) {
+    return group.ephemeral_disk ? group.ephemeral_disk->size_mb : 0;
+}
+
+}  // namespace
+
+void AllocRunner::on_measured(RunnerContext& c, const env::FileDone& done) {
+    measuring_ticket_.reset();
+    measure_due_ = c.now.instant +
+                   std::max(kMeasureEvery, kBetweenMeasures * static_cast<std::int64_t>(c.allocs));
+    std::int64_t bytes = 0;
+    std::from_chars(done.data.data(), done.data.data() + done.data.size(), bytes);
+    const std::int64_t size_mb = disk_size_mb(*group_);
+    const std::int64_t excess = bytes - (size_mb * kBytesPerMegabyte);
+    disk_excess_ =
+        done.result && size_mb > 0 && excess > 0 ? static_cast<std::uint64_t>(excess) : 0;
+    if (disk_excess() == 0) {
+        return;
+    }
+    // Nomad never enforces the size, so jobs that work there often exceed it. Only the node knows
+    // whether that does harm.
+    c.out.look_at_disk = true;
+    const auto running = std::ranges::find_if(tasks_, &TaskRunner::running);
+    if (running != tasks_.end() && !std::exchange(has_warned_of_disk_, true)) {
+        std::string warning = fmt::format(
+            "The allocation's files take {} MB, but its ephemeral_disk size is {} MB. It will be "
+            "stopped if the node runs out of space.",
+            (bytes + kBytesPerMegabyte - 1) / kBytesPerMegabyte,
+            size_mb
+        );
+        c.out.log.push_back(fmt::format("allocation {}: {}", alloc_->id, warning));
+        (*running)->say(c, events::said("Disk Size Exceeded", std::move(warning)));
+    }
+}
+
+void AllocRunner::fail_for_disk(RunnerContext& c) {
+    const std::int64_t size_mb = disk_size_mb(*group_);
+    fail_running(
+        c,
+        events::disk_exceeded(size_mb),
+        fmt::format(
+            "the allocation exceeded its ephemeral disk limit of {} MB, and the node ran out of "
+            "space",
+            size_mb
+        )
+    );
+    coordinate(c);
+}
 
 bool AllocRunner::may_measure() const {
     // A backup job restores a volume of unknown size here, and checks the free space itself.

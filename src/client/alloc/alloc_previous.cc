@@ -10,7 +10,6 @@
 namespace nl::client {
 namespace {
 
-constexpr std::int64_t kMegabyte = 1 << 20;
 /// Most predecessors end within this time. Such a wait is not worth an event.
 constexpr Duration kWaitReportedAfter = seconds(2);
 /// Together these outlast a restart of the other node's agent, or an election.
@@ -52,7 +51,9 @@ void AllocRunner::wait_because(RunnerContext& c, std::string reason) {
     }
 }
 
-void AllocRunner::report_handover(RunnerContext& c, std::string_view type, std::string message) {
+model::HandoverFacts& AllocRunner::report_handover(
+    RunnerContext& c, std::string_view type, std::string message
+) {
     // Only the task that starts first: any other would still seem to wait after the handover.
     const auto order = [](const auto& runner) {
         return std::pair(role_of(runner->task()), !runner->task().after.empty());
@@ -62,13 +63,22 @@ void AllocRunner::report_handover(RunnerContext& c, std::string_view type, std::
         first.say(c, events::received());
     }
     first.say(c, events::said(std::string(type), std::move(message)));
+    return first.edit_handover_facts();
+}
+
+void AllocRunner::report_replaced_data(RunnerContext& c, const std::string& message) {
+    auto& reports = report_handover(c, model::kDataReplacedEvent, message).unused_data_reports;
+    if (std::ranges::find(reports, message) == reports.end() && reports.size() < kMaxTaskEvents) {
+        reports.push_back(message);
+    }
 }
 
 void AllocRunner::follow_previous(RunnerContext& c, bool previous_ran_here) {
     const Uuid& previous = alloc_->previous_allocation;
     // A local predecessor has waited for all earlier allocations, and the node has waited for it.
-    const bool needs_servers =
-        model::has_instance_data(*alloc_->job, *group_) || model::lease_of(*group_).ns > 0;
+    // The members of a gang also wait for each other, and for their reschedule delay.
+    const bool needs_servers = model::has_instance_data(*alloc_->job, *group_) ||
+                               model::lease_of(*group_).ns > 0 || alloc_->job->gang;
     if (has_started() || (!needs_servers && (previous.is_nil() || previous_ran_here))) {
         finish_handover(c);
         return;
@@ -130,12 +140,8 @@ void AllocRunner::transfer_disk(RunnerContext& c, const Uuid& from, bool is_loca
     if (handover_.failed_fetches == 0) {
         wait_because(c, "Waiting for the sticky disk to be copied from its previous node");
     }
-    const std::int64_t size_mb = group_->ephemeral_disk ? group_->ephemeral_disk->size_mb : 0;
-    const auto max_bytes =
-        static_cast<std::uint64_t>(std::max<std::int64_t>(0, size_mb) * kMegabyte);
-    c.out.files.push_back(
-        {ticket, env::FetchAllocData{from, alloc_->id, std::move(tasks), max_bytes}}
-    );
+    // A disk may exceed its size, and must be able to move all the same.
+    c.out.files.push_back({ticket, env::FetchAllocData{from, alloc_->id, std::move(tasks)}});
 }
 
 void AllocRunner::on_disk_transferred(RunnerContext& c, const env::FileDone& done) {
@@ -147,11 +153,9 @@ void AllocRunner::on_disk_transferred(RunnerContext& c, const env::FileDone& don
         return;
     }
     if (result) {
-        report_handover(
-            c,
-            model::kDiskEvent,
-            fmt::format("Took over the sticky disk of allocation {}", handover_.disk_from)
-        );
+        const std::string message =
+            fmt::format("Took over the sticky disk of allocation {}", handover_.disk_from);
+        report_handover(c, model::kDiskEvent, message).disk_from = handover_.disk_from;
         // Only a system job's instance cannot have run on another node in the meantime.
         // The servers have also not heard whether the node still had that allocation's files.
         if (handover_.disk_from == handover_.orphan && alloc_->job->type != "system") {
@@ -194,10 +198,9 @@ void AllocRunner::on_disk_transferred(RunnerContext& c, const env::FileDone& don
         fail_all(
             c,
             fmt::format(
-                "the sticky disk of allocation {} could not be taken over: {}{}",
+                "the sticky disk of allocation {} could not be taken over: {}",
                 handover_.disk_from,
-                error.message,
-                error.code == ErrorCode::TooLarge ? "; raise the size in ephemeral_disk" : ""
+                error.message
             )
         );
     }
@@ -212,9 +215,9 @@ void AllocRunner::finish_handover(RunnerContext& c) {
             "but its node no longer has a record of it"
         );
     }
-    for (std::string& message : std::exchange(handover_.replaced_data, {})) {
+    for (const std::string& message : std::exchange(handover_.replaced_data, {})) {
         c.out.log.push_back(fmt::format("allocation {}: {}", alloc_->id, message));
-        report_handover(c, model::kDataReplacedEvent, std::move(message));
+        report_replaced_data(c, message);
     }
 }
 
@@ -252,7 +255,7 @@ void AllocRunner::coordinate_handover(RunnerContext& c) {
     }
     if (c.now.instant >= handover_.reason_due) {
         handover_.reason_due = Instant::max();
-        report_handover(c, "Waiting", handover_.reason);
+        report_handover(c, "Waiting", handover_.reason).has_waited = true;
     }
     if (c.now.instant >= handover_.retry_due) {
         handover_.retry_due = Instant::max();
@@ -292,6 +295,8 @@ void AllocRunner::on_disk_demand(RunnerContext& c, const protocol::WatchUpdate& 
     // Older servers do not know. The disk then stays until they forget the allocation.
     if (response.locates_data && !response.disk_needed) {
         release_disk(c);
+    } else if (response.disk_superseded) {
+        handover_.disk = Handover::Disk::Superseded;
     } else {
         handover_.disk = response.disk_awaited ? Handover::Disk::Awaited : Handover::Disk::Needed;
     }

@@ -11,18 +11,13 @@
 #include "model/runs/steps.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 namespace nl::client {
 namespace {
 
-constexpr std::int64_t kMegabyte = 1 << 20;
-/// When the disk that an allocation takes is looked at. Walking a small tree costs some 50 µs.
+/// When the disk that an allocation takes is first looked at.
 constexpr Duration kFirstMeasure = seconds(2);
-constexpr Duration kMeasureEvery = seconds(10);
-/// The more allocations there are, the rarer each is measured: together not more often than this.
-constexpr Duration kBetweenMeasures = milliseconds(5);
 
 }  // namespace
 
@@ -217,10 +212,8 @@ void AllocRunner::on_files(RunnerContext& c, const env::FileDone& done) {
             fail_all(c, done.result.error().message);
         } else if (done.data == env::kMadeAllocData && restored_ && has_started() &&
                    model::has_sticky_disk(*group_)) {
-            report_handover(
-                c,
-                model::kDataReplacedEvent,
-                "Starting without the sticky disk's data: the allocation's directory is missing"
+            report_replaced_data(
+                c, "Starting without the sticky disk's data: the allocation's directory is missing"
             );
         }
     } else if (handover_.transfer == done.ticket) {
@@ -230,20 +223,7 @@ void AllocRunner::on_files(RunnerContext& c, const env::FileDone& done) {
     } else if (values_ticket_ == done.ticket) {
         take_values(done);
     } else if (measuring_ticket_ == done.ticket) {
-        measuring_ticket_.reset();
-        measure_due_ =
-            c.now.instant +
-            std::max(kMeasureEvery, kBetweenMeasures * static_cast<std::int64_t>(c.allocs));
-        std::int64_t bytes = 0;
-        std::from_chars(done.data.data(), done.data.data() + done.data.size(), bytes);
-        const std::int64_t limit_mb = group_->ephemeral_disk ? group_->ephemeral_disk->size_mb : 0;
-        if (done.result && limit_mb > 0 && bytes > limit_mb * kMegabyte) {
-            fail_running(
-                c,
-                events::disk_exceeded(limit_mb),
-                fmt::format("the allocation exceeded its ephemeral disk limit of {} MB", limit_mb)
-            );
-        }
+        on_measured(c, done);
     }
     if (const auto news = outputs_.on_files(c, done)) {
         say_of_outputs(c, *news);
@@ -378,7 +358,7 @@ Instant AllocRunner::deadline() const {
     for (const auto& runner : tasks_) {
         at = std::min(at, runner->deadline());
     }
-    at = std::min({at, handover_.retry_due, handover_.reason_due, orphan_due_});
+    at = std::min({at, handover_.retry_due, handover_.reason_due, orphan_due_, restart_.due});
     at = std::min({at, stop_due_, services_.checks().deadline(), limits_.deadline()});
     if (has_outputs_to_keep() && !has_values_to_read()) {
         at = std::min(at, outputs_.deadline());
@@ -471,6 +451,7 @@ void AllocRunner::begin(RunnerContext& c, Role role) {
 
 void AllocRunner::coordinate(RunnerContext& c) {
     coordinate_network(c);
+    follow_restart(c);
     const bool network_ready = network_phase_ == Network::None || network_phase_ == Network::Ready;
     const auto dead = [](const TaskRunner& runner) { return runner.dead(); };
     const auto up = [](const TaskRunner& runner) {
@@ -534,6 +515,7 @@ void AllocRunner::coordinate(RunnerContext& c) {
     }
     follow_rollout(c);
     sync_services(c);
+    watch_restart(c);
     watch_limits(c);
     coordinate_network(c);
     watch_health(c);
@@ -596,10 +578,10 @@ void AllocRunner::sync_services(RunnerContext& c) {
     const bool any_main = std::ranges::any_of(tasks_, [](const auto& runner) {
         return role_of(runner->task()) == Role::Main && runner->serving();
     });
-    // Once offered, the group's services stay while a main task is being restarted.
+    // Once offered, the group's services stay while a single main task is being restarted.
     const auto is_dead = [](const TaskRunner& runner) { return runner.dead() || runner.rests(); };
     const bool group_wanted = any_main || (services_.offers("") && !every(Role::Main, is_dead));
-    offer({"", group_->services, group_wanted && may_offer, 1}, first, {}, [&] {
+    offer({"", group_->services, group_wanted && may_offer && !is_group_restarting(), 1}, first, {}, [&] {
         return env_of(c, first);
     });
     for (const auto& runner : tasks_) {
@@ -609,7 +591,7 @@ void AllocRunner::sync_services(RunnerContext& c) {
             seen = runner->attempt();
             services_.checks().task_restarted(task.name, c.now.instant);
         }
-        const bool wanted = runner->serving() && may_offer;
+        const bool wanted = runner->serving() && may_offer && !restart_.withholds(task.name);
         offer(
             {task.name, task.services, wanted, runner->attempt()},
             task,
@@ -625,41 +607,6 @@ void AllocRunner::sync_services(RunnerContext& c) {
             record_changed_ = true;
         }
     }
-}
-
-Result<void> AllocRunner::restart(
-    RunnerContext& c, const std::string& task, bool all, bool skip_delay
-) {
-    const InProgress marker(WorkKind::Allocation, alloc_->id);
-    if (!task.empty()) {
-        TaskRunner* runner = find(task);
-        if (runner == nullptr) {
-            return fail(ErrorCode::NotFound, "Could not find task runner for task: {}", task);
-        }
-        NL_TRY_VOID(runner->restart_on_request(c, "User requested task to restart", skip_delay));
-        coordinate(c);
-        return {};
-    }
-    if (terminal() || stopping_) {
-        return fail(
-            ErrorCode::FailedPrecondition,
-            "restart of an alloc that should not run; `job eval -force-reschedule` replaces a "
-            "failed allocation"
-        );
-    }
-    for (const auto& runner : tasks_) {
-        if (!all) {
-            // One that has ended is none of the running ones.
-            static_cast<void>(
-                runner->restart_on_request(c, "User requested running tasks to restart", skip_delay)
-            );
-        } else if (!runner->start_now(c, "User requested tasks to restart") &&
-                   role_of(runner->task()) != Role::Poststop) {
-            runner->start_over(c, "User requested all tasks to restart", skip_delay);
-        }
-    }
-    coordinate(c);
-    return {};
 }
 
 Result<void> AllocRunner::signal(RunnerContext& c, const std::string& task, int number) {
@@ -692,10 +639,14 @@ bool AllocRunner::recovers() const {
     });
 }
 
+bool AllocRunner::may_hold_ports() const {
+    return std::ranges::any_of(tasks_, &TaskRunner::is_removal_unconfirmed);
+}
+
 std::vector<TaskId> AllocRunner::running_tasks() const {
     std::vector<TaskId> out;
     for (const auto& runner : tasks_) {
-        if (runner->running()) {
+        if (runner->has_instance()) {
             out.push_back({alloc_->id, runner->task().name, runner->record().attempt});
         }
     }

@@ -7,6 +7,7 @@
 
 #include "client/alloc/handover.h"
 #include "client/hooks/output_uploader.h"
+#include "client/alloc/restart_progress.h"
 #include "client/alloc/rollout_progress.h"
 #include "client/alloc/run_limits.h"
 #include "client/alloc/task_order.h"
@@ -27,6 +28,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace nl::client {
@@ -68,9 +70,14 @@ public:
     bool is_orphan() const { return !orphaned_at_.is_zero(); }
     /// Names the orphan whose disk this allocation may take over. Call it before start().
     void offer_orphaned_disk(const Uuid& orphan) { handover_.orphan = orphan; }
-    /// `task` empty: every main task, or all that run if `all`. Errors: NotFound,
-    /// FailedPrecondition.
-    Result<void> restart(RunnerContext& c, const std::string& task, bool all, bool skip_delay);
+    /// Queues a restart, whose result follows in take_restart_results(). Errors: NotFound,
+    /// FailedPrecondition, ResourceExhausted.
+    Result<void> request_restart(RunnerContext& c, RestartRequest request);
+    std::vector<RestartResult> take_restart_results() { return std::exchange(restart_.results, {}); }
+    /// Returns the bytes by which its files exceeded its ephemeral disk when they were last measured.
+    std::uint64_t disk_excess() const { return terminal() || stopping_ ? 0 : disk_excess_; }
+    /// Fails the allocation because the node needs the space that disk_excess() reports.
+    void fail_for_disk(RunnerContext& c);
     Result<void> signal(RunnerContext& c, const std::string& task, int number);
     /// `state` as TaskRunner::pause takes it. Errors: as there, and NotFound (no such task).
     Result<void> pause(RunnerContext& c, const std::string& task, std::string_view state);
@@ -98,11 +105,18 @@ public:
     bool has_started() const;
     /// Returns true while its files must not be garbage collected, because a successor needs them.
     bool keeps_disk() const { return handover_.disk != Handover::Disk::Released; }
+    /// Stops keeping the disk, and asking the servers whether it is needed.
+    void release_disk(RunnerContext& c);
+    /// Returns true if it keeps a disk that its instance has gone on without.
+    bool has_superseded_disk() const { return handover_.disk == Handover::Disk::Superseded; }
+    /// Returns true if a task counts as stopped although its driver has not confirmed that.
+    bool may_hold_ports() const;
     /// Returns true while a successor may be waiting to copy its disk to another node.
     bool is_disk_to_be_fetched() const;
     /// Whether something begins or goes on when the servers have written its services down.
     bool waits_for_catalogue() const {
-        return (stopping_ && !terminal()) || health_.unlisted() || rollout_.waits_for_catalogue();
+        return (stopping_ && !terminal()) || health_.unlisted() ||
+               rollout_.waits_for_catalogue() || restart_.waits_for_catalogue();
     }
     /// It is a CSI plugin, or mounts CSI volumes.
     bool uses_csi() const { return uses_csi_; }
@@ -167,11 +181,14 @@ private:
     void transfer_disk(RunnerContext& c, const Uuid& from, bool is_local);
     void on_disk_transferred(RunnerContext& c, const env::FileDone& done);
     void finish_handover(RunnerContext& c);
-    void report_handover(RunnerContext& c, std::string_view type, std::string message);
+    /// Adds a task event, and returns the facts for the caller to record the same news in.
+    model::HandoverFacts& report_handover(
+        RunnerContext& c, std::string_view type, std::string message
+    );
+    void report_replaced_data(RunnerContext& c, const std::string& message);
     /// Acts on the handover's timers, and on the end of the allocation.
     void coordinate_handover(RunnerContext& c);
     void on_disk_demand(RunnerContext& c, const protocol::WatchUpdate& update);
-    void release_disk(RunnerContext& c);
     bool is_handed_over() const { return handover_.stage == Handover::Stage::Done; }
 
     void fail_all(RunnerContext& c, const std::string& error);
@@ -185,6 +202,18 @@ private:
         const std::string& except
     );
     void stop_in_order(RunnerContext& c);
+    // alloc_restart.cc
+    /// Advances a requested restart until its tasks are told to stop.
+    void follow_restart(RunnerContext& c);
+    void begin_restart(RunnerContext& c);
+    void restart_tasks(RunnerContext& c);
+    /// Advances it from there to its result.
+    void watch_restart(RunnerContext& c);
+    /// Describes what the restarted tasks still lack, or returns "". Errors: they have failed.
+    Result<std::string> restart_waits_for();
+    void finish_restart(RunnerContext& c, const Result<void>& result);
+    /// Returns true until the main tasks are up again after a restart of the whole group.
+    bool is_group_restarting() const;
     /// Signals the tasks that are being restarted: the sidecars after the others have exited.
     void restart_in_order(RunnerContext& c);
     HealthWatch::Seen seen_health(const RunnerContext& c) const;
@@ -202,6 +231,7 @@ private:
     HealthWatch::Rule rollout_rule() const;
     void watch_limits(RunnerContext& c);
     bool may_measure() const;
+    void on_measured(RunnerContext& c, const env::FileDone& done);
     void sync_services(RunnerContext& c);
     void fail_running(RunnerContext& c, const model::TaskEvent& event, const std::string& reason);
     TaskEnv env_of(const RunnerContext& c, const model::Task& task) const;
@@ -259,7 +289,10 @@ private:
     std::vector<std::string> unhealthy_checks_;
     std::optional<Ticket> measuring_ticket_;
     Instant measure_due_{Instant::max()};
+    std::uint64_t disk_excess_ = 0;
+    bool has_warned_of_disk_ = false;
     RunLimits limits_;
+    RestartProgress restart_;
     HealthWatch health_;
     RolloutProgress rollout_;
     /// A workflow's step has ended only when what it gives to later ones is known.

@@ -70,25 +70,6 @@ void AllocRunner::end_lease(RunnerContext& c) {
     stop(c);
 }
 
-void AllocRunner::restart_in_order(RunnerContext& c) {
-    if (stopping_) {
-        // The stop takes over, in its own order.
-        return;
-    }
-    const auto is_sidecar = [](const TaskRunner& runner) {
-        const Role role = role_of(runner.task());
-        return role == Role::PrestartSidecar || role == Role::PoststartSidecar;
-    };
-    const bool needs_sidecars = std::ranges::any_of(tasks_, [&](const auto& runner) {
-        return !is_sidecar(*runner) && runner->is_ending_for_restart();
-    });
-    for (const auto& runner : tasks_) {
-        if (!needs_sidecars || !is_sidecar(*runner)) {
-            runner->continue_restart(c);
-        }
-    }
-}
-
 void AllocRunner::stop_in_order(RunnerContext& c) {
     if (handover_.stage == Handover::Stage::Moving) {
         // Its final status has to say whether it has the disk. Renaming directories is quick.

@@ -45,8 +45,9 @@ struct Handover {
     std::string reason;
     Instant reason_due{Instant::max()};
 
-    /// After the allocation has ended: whether a successor needs its disk, or is waiting for it.
-    enum class Disk : unsigned char { InUse, Awaited, Needed, Released };
+    /// After the allocation has ended: whether a successor is waiting for its disk, will need it,
+    /// or has started without it.
+    enum class Disk : unsigned char { InUse, Awaited, Needed, Superseded, Released };
     Disk disk{Disk::InUse};
     std::uint64_t disk_watch{0};
     /// model::AllocStatus::disk_generation.

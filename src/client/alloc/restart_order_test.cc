@@ -1,6 +1,7 @@
 // A restart stops tasks as a stop does: after their shutdown delay, and the sidecars last.
 #include "client/testing/world.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -48,8 +49,13 @@ TEST_F(RestartOrder, ServicesGoFirstThenTheMainTaskThenItsSidecar) {
     EXPECT_EQ(signaled(), "main ");
     w.exit(id, "main", 0);
     EXPECT_EQ(signaled(), "main proxy ");
+    EXPECT_FALSE(w.runs(id, "main")) << "it needs its sidecar";
+    EXPECT_TRUE(w.call_ends.empty());
     w.exit(id, "proxy", 0);
     EXPECT_TRUE(w.runs(id, "main") && w.runs(id, "proxy"));
+    EXPECT_EQ(w.started.back().id.task, "main");
+    ASSERT_EQ(w.call_ends.size(), 1U);
+    EXPECT_EQ(w.call_ends[0].message, "");
     EXPECT_EQ(w.services.size(), 1U);
 }
 
@@ -78,6 +84,82 @@ TEST_F(RestartOrder, AStopDuringTheDelayEndsTheAllocation) {
     w.advance(seconds(30));
     EXPECT_EQ(signaled(), "main proxy ");
     EXPECT_EQ(w.reported[id].client_status, model::AllocClientStatus::Complete);
+    EXPECT_EQ(w.call_ends.at(0).message, "the allocation stopped during its restart");
+}
+
+TEST_F(RestartOrder, AFailedStartIsTheAnswer) {
+    w.takes_its_time = false;
+    w.start_error = StartFailed{{ErrorCode::NotFound, "no such program"}, false};
+    w.call({.method = protocol::CallMethod::Restart, .alloc_id = id, .no_shutdown_delay = true});
+    EXPECT_THAT(w.call_ends.at(0).message, ::testing::HasSubstr("did not start again"));
+}
+
+TEST_F(RestartOrder, ARestartThatCannotFinishNamesWhatItWaitsFor) {
+    w.call({.method = protocol::CallMethod::Restart, .alloc_id = id});
+    w.advance(kRestartStartLimit + minutes(1));
+    EXPECT_THAT(w.call_ends.at(0).message, ::testing::HasSubstr("still waits for task \"main\""));
+}
+
+TEST_F(RestartOrder, ARestartOutlastsItsSession) {
+    w.call({.method = protocol::CallMethod::Restart, .alloc_id = id});
+    w.feed(SessionDown{});
+    w.connect();
+    w.takes_its_time = false;
+    w.advance(seconds(30));
+    EXPECT_EQ(w.last_state(id, "main").restarts, 1);
+    EXPECT_TRUE(w.call_ends.empty()) << "the call's number means nothing in the new session";
+}
+
+TEST_F(RestartOrder, AStoppingTaskTakesSignals) {
+    const protocol::CallRequest signal{
+        .method = protocol::CallMethod::Signal, .alloc_id = id, .task = "main", .signal = "SIGKILL"
+    };
+    w.call({.method = protocol::CallMethod::Restart, .alloc_id = id, .no_shutdown_delay = true});
+    w.call(signal);
+    EXPECT_EQ(w.call_ends.at(0).message, "");
+    w.push_stop(id);
+    w.advance(seconds(21));
+    w.call(signal);
+    EXPECT_EQ(w.call_ends.back().message, "");
+    const DriverCall sent = w.calls.back();
+    EXPECT_EQ(std::get<CallSignal>(sent.what).signal, 9);
+    // A signal that arrives too late must not be taken for a stop that has failed.
+    w.feed(DriverEvent{sent.ticket, sent.id, CallDone{fail(ErrorCode::NotFound, "gone")}});
+    EXPECT_EQ(w.last_state(id, "main").state, "running");
+}
+
+TEST(GroupRestart, WaitsForTheGroupsDelayAndThenForItsChecks) {
+    testing::World w;
+    w.connect();
+    const auto job = testing::make_job(
+        "service", {testing::make_task("main")}, testing::restart_policy(0, seconds(1))
+    );
+    model::TaskGroup& group = job->task_groups[0];
+    group.count = 2;
+    group.shutdown_delay = seconds(7);
+    model::Service& service = group.services.emplace_back();
+    service.name = "web";
+    service.provider = "nomad";
+    service.port_label = "80";
+    service.address = "10.0.0.1";
+    model::ServiceCheck& check = service.checks.emplace_back();
+    check.name = "up";
+    check.type = "tcp";
+    check.interval = seconds(5);
+    check.timeout = seconds(2);
+    const Uuid id = w.push(job);
+    w.advance(seconds(1));
+    w.probe_ends(true);
+    w.call({.method = protocol::CallMethod::Restart, .alloc_id = id});
+    w.advance(seconds(6));
+    EXPECT_TRUE(w.services.empty());
+    EXPECT_EQ(w.started.size(), 1U);
+    w.advance(seconds(2));
+    EXPECT_EQ(w.started.size(), 2U);
+    EXPECT_EQ(w.services.size(), 1U);
+    EXPECT_TRUE(w.call_ends.empty());
+    w.probe_ends(true);
+    EXPECT_EQ(w.call_ends.at(0).message, "");
 }
 
 }  // namespace

@@ -26,6 +26,32 @@ Box<model::DNSConfig> private_resolver(const model::Task& task, const model::Nod
     return out;
 }
 
+/// Returns the DNS options in a container's config. Engines reject them for a container that joins
+/// the allocation's network, so they take the way of the group's dns block.
+Box<model::DNSConfig> resolver_of_container(const model::Task& task) {
+    const auto list = [&](const char* option) {
+        std::vector<std::string> out;
+        const auto found = task.config.find(option);
+        if (found != task.config.end() && found->second.as_list() != nullptr) {
+            for (const Value& item : *found->second.as_list()) {
+                if (const std::string* text = item.as_string()) {
+                    out.push_back(*text);
+                }
+            }
+        }
+        return out;
+    };
+    model::DNSConfig dns;
+    dns.servers = list(task.config.contains("dns_servers") ? "dns_servers" : "dns");
+    dns.searches = list("dns_search_domains");
+    dns.options = list("dns_options");
+    Box<model::DNSConfig> out;
+    if ((task.driver == "docker" || task.driver == "podman") && dns != model::DNSConfig{}) {
+        out = std::move(dns);
+    }
+    return out;
+}
+
 class NetworkHook final : public TaskHook {
 public:
     std::string_view name() const override { return "network"; }
@@ -49,6 +75,11 @@ public:
             network.net_ns = c.network->net_ns;
             network.sandbox = c.network->sandbox;
             network.ip = c.network->status.address;
+            if (auto own = resolver_of_container(c.task);
+                own && !network.dns && (!own->servers.empty() || c.network->status.dns)) {
+                c.env.expand_in(*own);
+                network.dns = std::move(own);
+            }
             if (!network.dns && c.network->status.dns) {
                 network.dns = c.network->status.dns;
             }

@@ -439,7 +439,7 @@ TEST(Templates, OneThatCannotBeFailsTheTaskAndSaysWhy) {
     );
 }
 
-TEST(Limits, AnAllocationThatTakesMoreDiskThanItAskedForIsEnded) {
+TEST(Limits, AnAllocationThatTakesMoreDiskThanItAskedForIsEndedOnlyOnAFullNode) {
     World w;
     w.connect();
     auto job = make_job("service", {make_task("main")}, restart_policy(0, seconds(1)));
@@ -448,8 +448,13 @@ TEST(Limits, AnAllocationThatTakesMoreDiskThanItAskedForIsEnded) {
     w.disk_bytes = 9 << 20;
     w.advance(seconds(20));
     EXPECT_TRUE(w.runs(id, "main"));
-    w.disk_bytes = 11 << 20;
-    w.advance(seconds(20));
+    w.feed(DiskRoom{.used = 100, .free_bytes = 0});
+    w.disk_bytes = 50 << 20;
+    w.advance(seconds(40));
+    EXPECT_EQ(w.events(id, "main"), "Received, Task Setup, Started, Disk Size Exceeded");
+    w.feed(DiskRoom{.used = 99, .free_bytes = 100U << 20});
+    EXPECT_TRUE(w.runs(id, "main")) << "something else has filled the disk";
+    w.feed(DiskRoom{.used = 99, .free_bytes = 30U << 20});
     EXPECT_FALSE(w.runs(id, "main"));
     EXPECT_EQ(w.reported[id].client_status, AllocClientStatus::Failed);
     EXPECT_THAT(w.events(id, "main"), ::testing::HasSubstr("Disk Resources Exceeded"));

@@ -220,7 +220,7 @@ TEST(Migration, WaitsForTheEndOnTheOtherNodeThenFetches) {
     w.tell(protocol::WatchKind::Alloc, answer);
     ASSERT_NE(fetched(w), nullptr);
     EXPECT_EQ(fetched(w)->from, previous);
-    EXPECT_EQ(fetched(w)->max_bytes, 300ULL << 20);
+    EXPECT_EQ(fetched(w)->max_bytes, 0U) << "a disk that exceeds its size moves too";
     EXPECT_TRUE(w.runs(id, "main"));
     EXPECT_TRUE(w.watches.empty());
 }

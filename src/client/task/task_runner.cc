@@ -153,6 +153,8 @@ void TaskRunner::recover(RunnerContext& c) {
         // Its end was written down; that the driver was told to forget it is not certain.
         call(c, CallDestroy{});
         handle_.reset();
+        is_removal_unconfirmed_ = dead() && !c.settings.rebooted && !state_.events.empty() &&
+                                  !state_.events.back().kill_error.empty();
     }
 }
 
@@ -273,28 +275,35 @@ void TaskRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
     } else if (std::get_if<Recovered>(&event.what) != nullptr) {
         if (phase_ == Phase::Recovering && answer) {
             on_recovered(c);
+        } else if (phase_ == Phase::Stopping && answer) {
+            is_unconfirmed_start_found_ = true;
+            request_stop(c, stop_signal(), kill_timeout(c));
         }
     } else if (const auto* lost = std::get_if<RecoverFailed>(&event.what)) {
-        if (phase_ != Phase::Recovering || !answer) {
-            return;
+        if (phase_ == Phase::Recovering && answer) {
+            lose_instance(c, lost->error.message);
+        } else if (phase_ == Phase::Stopping && answer) {
+            call(c, CallDestroy{});
         }
-        lose_instance(c, lost->error.message);
     } else if (const auto* exited = std::get_if<Exited>(&event.what)) {
         on_exit(c, *exited);
     } else if (const auto* message = std::get_if<DriverMessage>(&event.what)) {
         add_event(c, events::driver_message(message->message));
     } else if (const auto* done = std::get_if<CallDone>(&event.what)) {
-        if (answer && !done->result && phase_ == Phase::Stopping) {
-            on_stop_failed(c, done->result.error());
-        } else if (answer && phase_ == Phase::Stopping && is_start_unconfirmed_) {
-            is_start_unconfirmed_ = false;
-            add_event(c, events::killed());
-            die(c, kill_fails_);
+        if (answer && (phase_ == Phase::Stopping || phase_ == Phase::Dead)) {
+            on_stop_done(c, done->result);
         } else if (answer && !done->result && is_ending_for_restart()) {
             // Without another signal, the task would stay out of service although it runs.
             is_restart_signal_due_ = true;
             deadline_ = c.now.instant + kStopGrace;
         }
+    }
+}
+
+void TaskRunner::note_start(RunnerContext& c) {
+    add_event(c, events::started());
+    if (state_.handover) {
+        state_.handover->unused_data_reports.clear();
     }
 }
 
@@ -306,7 +315,7 @@ void TaskRunner::on_started(RunnerContext& c, const Started& started) {
     state_.started_at = started.at;
     state_.finished_at = {};
     phase_ = Phase::Running;
-    add_event(c, events::started());
+    note_start(c);
     for (const auto& hook : hooks_) {
         hook->started(c);
     }
@@ -358,7 +367,9 @@ void TaskRunner::use_network(
 void TaskRunner::leave_lost_network(RunnerContext& c) {
     if (leaves_network_ && phase_ == Phase::Running) {
         leaves_network_ = false;
-        static_cast<void>(restart(c, "The allocation's network was lost and has been recreated"));
+        static_cast<void>(restart(
+            c, "The allocation's network was lost and has been recreated", RestartKind::Wanted, true
+        ));
     }
 }
 
@@ -403,7 +414,7 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
     if (phase_ == Phase::Starting) {
         // A short program's end overtook the answer to its start.
         state_.started_at = c.now.wall;
-        add_event(c, events::started());
+        note_start(c);
     }
     add_event(c, events::terminated(result));
     // The record with this end is written before the driver forgets it: effects are carried out in
@@ -497,6 +508,8 @@ void TaskRunner::tick(RunnerContext& c) {
         stop_now(c);
     } else if (phase_ == Phase::Stopping) {
         force_stop(c);
+    } else if (phase_ == Phase::Dead && is_removal_unconfirmed_) {
+        call(c, CallDestroy{});
     }
 }
 
@@ -512,7 +525,7 @@ Result<void> TaskRunner::restart(
 }
 
 Result<void> TaskRunner::restart_on_request(
-    RunnerContext& c, std::string reason, bool skip_shutdown_delay
+    RunnerContext& c, std::string reason, RestartKind kind, bool skip_shutdown_delay
 ) {
     if (start_now(c, reason)) {
         return {};
@@ -520,7 +533,7 @@ Result<void> TaskRunner::restart_on_request(
     const bool comes_up = restart_wanted_ || phase_ == Phase::Waiting || phase_ == Phase::Setup ||
                           phase_ == Phase::Starting || phase_ == Phase::Recovering;
     if (!comes_up || kill_wanted_) {
-        return restart(c, std::move(reason), RestartKind::Wanted, skip_shutdown_delay);
+        return restart(c, std::move(reason), kind, skip_shutdown_delay);
     }
     if (!state_.started_at.is_zero()) {
         next_restart_ = std::move(reason);
@@ -549,7 +562,7 @@ bool TaskRunner::start_now(RunnerContext& c, std::string reason) {
     return true;
 }
 
-void TaskRunner::start_over(RunnerContext& c, std::string reason, bool skip_shutdown_delay) {
+bool TaskRunner::start_over(RunnerContext& c, std::string reason, bool skip_shutdown_delay) {
     if (phase_ == Phase::Running && !restart_wanted_) {
         add_event(c, events::restart_signaled(std::move(reason)));
         end_instance(c, RestartKind::Anew, skip_shutdown_delay);
@@ -561,8 +574,12 @@ void TaskRunner::start_over(RunnerContext& c, std::string reason, bool skip_shut
         kill_fails_ = false;
         state_.failed = false;
         state_.finished_at = {};
+        is_removal_unconfirmed_ = false;
         wait_again(c);
+    } else {
+        return false;
     }
+    return true;
 }
 
 void TaskRunner::wait_again(RunnerContext& c) {
@@ -575,13 +592,17 @@ void TaskRunner::wait_again(RunnerContext& c) {
 }
 
 Result<void> TaskRunner::signal(RunnerContext& c, int number) {
-    // One that is being restarted takes no signal any more: it is on its way out.
-    if (!running() || restart_wanted_) {
+    if (!has_instance()) {
         return fail(ErrorCode::FailedPrecondition, "Task not running");
     }
     add_event(c, events::signaling(signal_name(number), "User sent signal"));
-    call(c, CallSignal{number});
+    send_signal(c, number);
     return {};
+}
+
+void TaskRunner::send_signal(RunnerContext& c, int number) {
+    // It bypasses call(), so that its response is not taken for that of a stop in progress.
+    c.out.drivers.push_back({c.tickets.issue(alloc_->id), task_->driver, id(), CallSignal{number}});
 }
 
 void TaskRunner::abandon(RunnerContext& c, model::TaskEvent event) {

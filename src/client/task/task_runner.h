@@ -86,7 +86,9 @@ public:
     /// Somebody asks for a restart: it comes at once, without the delay that a failure has, and
     /// once the task is up where it is just being restarted. One that has yet to begin only begins.
     /// Errors: FailedPrecondition if it has ended, or is about to.
-    Result<void> restart_on_request(RunnerContext& c, std::string reason, bool skip_shutdown_delay);
+    Result<void> restart_on_request(
+        RunnerContext& c, std::string reason, RestartKind kind, bool skip_shutdown_delay
+    );
     /// Returns true while a restart waits for the old instance to exit.
     bool is_ending_for_restart() const { return phase_ == Phase::Running && restart_wanted_; }
     /// Returns true if that restart is one of all tasks, in life-cycle order.
@@ -97,8 +99,9 @@ public:
     void continue_restart(RunnerContext& c);
     /// Ends the delay before its next start. False if it does not wait for one.
     bool start_now(RunnerContext& c, std::string reason);
-    /// Back to Waiting, from where its life-cycle lets it begin: also if it has ended.
-    void start_over(RunnerContext& c, std::string reason, bool skip_shutdown_delay);
+    /// Back to Waiting, from where its life-cycle lets it begin: also if it has ended. False
+    /// if it neither runs nor has ended.
+    bool start_over(RunnerContext& c, std::string reason, bool skip_shutdown_delay);
     Result<void> signal(RunnerContext& c, int number);
     /// Somebody wants it to rest ("pause"), to run whatever its schedule says ("run"), or to follow
     /// its schedule again ("scheduled"; without one it runs). Stays so when the agent starts again.
@@ -140,6 +143,14 @@ public:
     bool dead() const override { return phase_ == Phase::Dead; }
     bool failed() const { return state_.failed; }
     bool running() const { return phase_ == Phase::Running || phase_ == Phase::ShutdownDelay; }
+    /// Returns true while its process exists, also if that is being stopped.
+    bool has_instance() const { return running() || (phase_ == Phase::Stopping && handle_); }
+    /// Returns true if it counts as dead, but its driver has yet to confirm that nothing is left.
+    bool is_removal_unconfirmed() const { return is_removal_unconfirmed_; }
+    model::HandoverFacts& edit_handover_facts() {
+        changed_ = true;
+        return state_.handover.ensure();
+    }
     /// It did what it was for, though its group serves.
     bool succeeded() const {
         return dead() && !failed() && !state_.started_at.is_zero() &&
@@ -240,7 +251,11 @@ private:
     /// Handles an instance whose exit the driver has not reported within kStopGrace.
     void force_stop(RunnerContext& c);
     void on_stop_failed(RunnerContext& c, const Error& error);
+    /// Handles the driver's response while the task is being stopped, or has been given up.
+    void on_stop_done(RunnerContext& c, const Result<void>& result);
     void destroy_instance(RunnerContext& c);
+    void send_signal(RunnerContext& c, int number);
+    void note_start(RunnerContext& c);
     void die(RunnerContext& c, bool failed);
     void add_event(RunnerContext& c, model::TaskEvent event);
     void call(RunnerContext& c, decltype(DriverCall::what) what);
@@ -281,6 +296,9 @@ private:
     /// An earlier agent requested this attempt's start and recorded no response. Its process may
     /// run, so the task is not dead until the driver has confirmed that there is none.
     bool is_start_unconfirmed_ = false;
+    /// The driver has found the process of that start, so it can be stopped like any other.
+    bool is_unconfirmed_start_found_ = false;
+    bool is_removal_unconfirmed_ = false;
     bool kill_wanted_ = false;
     bool restart_wanted_ = false;
     RestartKind restart_kind_{};

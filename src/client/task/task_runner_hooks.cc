@@ -104,13 +104,15 @@ void TaskRunner::give_up(RunnerContext& c, const std::string& why) {
 }
 
 void TaskRunner::restart_because(RunnerContext& c, const std::string& why) {
-    static_cast<void>(restart(c, why));
+    // All instances get a change at about the same time. If they waited for their shutdown delay,
+    // the service would have no instance for that long. change_mode "rollout" takes turns instead.
+    static_cast<void>(restart(c, why, RestartKind::Wanted, true));
 }
 
 void TaskRunner::signal_because(RunnerContext& c, const std::string& name, const std::string& why) {
     add_event(c, events::signaling(name, why));
     if (const auto number = parse_signal(name)) {
-        call(c, CallSignal{*number});
+        send_signal(c, *number);
     }
 }
 

@@ -122,11 +122,28 @@ void TaskRunner::stop_now(RunnerContext& c) {
 }
 
 void TaskRunner::request_stop(RunnerContext& c, int signal, Duration timeout) {
-    if (is_start_unconfirmed_) {
-        // This is the only call that finds a process without its handle.
-        call(c, CallDestroy{});
-    } else {
+    if (!is_start_unconfirmed_ || is_unconfirmed_start_found_) {
         call(c, CallStop{signal, timeout});
+    } else if (timeout.ns > 0) {
+        // If the start got as far as a process, that has a right to its kill timeout.
+        call(c, CallRecover{TaskHandle{id(), task_->driver, 0, {}}});
+    } else {
+        call(c, CallDestroy{});
+    }
+}
+
+void TaskRunner::on_stop_done(RunnerContext& c, const Result<void>& result) {
+    if (phase_ == Phase::Dead) {
+        // The attempts end with the allocation's garbage collection at the latest.
+        is_removal_unconfirmed_ =
+            is_removal_unconfirmed_ && !result && result.error().code != ErrorCode::NotFound;
+        deadline_ = is_removal_unconfirmed_ ? c.now.instant + kStopGrace : Instant::max();
+    } else if (!result) {
+        on_stop_failed(c, result.error());
+    } else if (is_start_unconfirmed_ && !is_unconfirmed_start_found_) {
+        is_start_unconfirmed_ = false;
+        add_event(c, events::killed());
+        die(c, kill_fails_);
     }
 }
 
@@ -167,6 +184,7 @@ void TaskRunner::destroy_instance(RunnerContext& c) {
     call(c, CallDestroy{});
     handle_.reset();
     is_start_unconfirmed_ = false;
+    is_removal_unconfirmed_ = true;
     model::TaskEvent event = events::killed();
     event.kill_error = "the task did not exit after its kill signal and was destroyed";
     event.details["kill_error"] = event.kill_error;

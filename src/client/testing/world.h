@@ -257,6 +257,10 @@ public:
     bool reports_local_allocs = true;
     /// Why sticky disks cannot be fetched.
     std::optional<Error> fetch_error;
+    /// Starts take effect, but get no response.
+    bool holds_starts = false;
+    /// Why the driver cannot destroy instances.
+    std::optional<Error> destroy_error;
     bool hold_acks = false;
     std::map<std::string, Bytes> state;
     std::vector<TaskSpec> started;
@@ -386,6 +390,9 @@ private:
             } else {
                 started.push_back(start->spec);
                 running.insert(one.id);
+                if (holds_starts) {
+                    return;
+                }
                 if (ends_first) {
                     queue_.push_back(DriverEvent{{}, one.id, Exited{{0, 0, false, "", now.wall}}});
                 }
@@ -410,6 +417,8 @@ private:
                 queue_.push_back(event);
                 event = {{}, one.id, Exited{{130, 2, false, "", now.wall}}};
             }
+        } else if (std::holds_alternative<CallDestroy>(one.what) && destroy_error) {
+            event.what = CallDone{std::unexpected(*destroy_error)};
         } else if (std::holds_alternative<CallDestroy>(one.what)) {
             running.erase(one.id);
             ended.erase(one.id);

@@ -220,7 +220,8 @@ void MockDriver::recover(const client::TaskHandle& handle, Ticket ticket) {
         }
         return;
     }
-    auto state = decode<MockHandle>(handle.state);
+    auto state = handle.state.empty() ? fail(ErrorCode::NotFound, "the task was never started")
+                                      : decode<MockHandle>(handle.state);
     auto config = state ? read_config<MockConfig>("driver mock_driver", state->spec.config)
                         : std::unexpected(state.error());
     if (!config) {

@@ -160,6 +160,18 @@ Result<void> Containers::remove_of_task(const client::TaskId& task, const Engine
     return {};
 }
 
+Result<std::string> Containers::find_running(const client::TaskId& task, const EngineCancel& stop)
+    const {
+    const std::string target = "/containers/json?filters=" +
+                               label_filter(fmt::format("{}={}", kInstanceLabel, task.str()));
+    NL_TRY(const Value all, engine_.call("GET", target, {}, policy_.call_timeout, &stop));
+    const Value::List* found = all.as_list();
+    if (found == nullptr || found->empty()) {
+        return fail(ErrorCode::NotFound, "task \"{}\" is not running", task.task);
+    }
+    return text_at(found->front(), {"Id"});
+}
+
 bool Containers::has_oom_event(const std::string& container, const EngineCancel& stop) const {
     constexpr std::int64_t kSecond = seconds(1).ns;
     const std::int64_t until = (io::wall_now() + kOomEventDelay).unix_ns;

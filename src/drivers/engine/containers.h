@@ -32,6 +32,8 @@ public:
     /// Removes the containers of a task that has no saved state, by label. If exited containers are
     /// retained, it removes only running ones.
     Result<void> remove_of_task(const client::TaskId& task, const EngineCancel& stop);
+    /// Returns the ID of the running container of such a task. Errors: NotFound, and the engine's.
+    Result<std::string> find_running(const client::TaskId& task, const EngineCancel& stop) const;
     /// Returns true if the engine reports an OOM event for the container. Waits briefly for the
     /// event.
     bool has_oom_event(const std::string& container, const EngineCancel& stop) const;

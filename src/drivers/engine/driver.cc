@@ -207,17 +207,23 @@ void EngineDriver::destroy(const client::TaskId& id, Ticket ticket) {
         }
     }
     cpu_.forget(id);
+    bool has_ended = false;
     if (task) {
         task->cancel.cancel();
         const std::scoped_lock lock(task->mutex);
+        has_ended = task->ended;
         task->changed.notify_all();
     }
-    workers_.post([this, id, task, ticket] {
+    workers_.post([this, id, task, ticket, has_ended] {
         Result<void> result;
         if (!task) {
             result = containers_.remove_of_task(id, stop_);
         } else if (policy_.gc_container) {
             containers_.remove(task->kept.container);
+        }
+        if (task && !has_ended) {
+            // The node gives the container's ports to another task only once it is certainly gone.
+            result = containers_.remove_of_task(id, stop_);
         }
         images_.release(id.str(), io::now());
         task_networks_.leave(id);

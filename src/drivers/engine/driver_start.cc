@@ -196,6 +196,20 @@ void EngineDriver::run_recover(const client::TaskHandle& handle, Ticket ticket) 
         tell({ticket, handle.id, client::RecoverFailed{kept.error()}});
         return;
     }
+    if (handle.state.empty()) {
+        const auto container = containers_.find_running(handle.id, stop_);
+        if (!container) {
+            tell({ticket, handle.id, client::RecoverFailed{container.error()}});
+            return;
+        }
+        auto task = std::make_shared<Task>();
+        task->kept.id = handle.id;
+        task->kept.container = *container;
+        // The stop that follows the response must find the task.
+        adopt(std::move(task));
+        tell({ticket, handle.id, client::Recovered{handle}});
+        return;
+    }
     // Containers survive a brief engine outage, so assume that the task is running unless the
     // engine returns NotFound.
     const auto there = engine_.call(

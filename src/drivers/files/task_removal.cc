@@ -33,7 +33,7 @@ constexpr Duration kRemoveAfter = milliseconds(200);
 constexpr Duration kLookForQuiet = milliseconds(50);
 
 std::int64_t measure(
-    int directory, dev_t device, std::size_t depth, std::size_t& entries, std::set<ino_t>& linked
+    int directory, dev_t device, std::size_t depth, std::size_t& entries, std::set<ino_t>& skipped
 ) {
     std::int64_t bytes = 0;
     for_each_entry(directory, [&](std::string_view name) {
@@ -48,7 +48,8 @@ std::int64_t measure(
         if (fstatat(directory, name.data(), &at, AT_SYMLINK_NOFOLLOW) != 0 || at.st_dev != device) {
             return;
         }
-        if (!S_ISDIR(at.st_mode) && at.st_nlink > 1 && !linked.insert(at.st_ino).second) {
+        if (S_ISDIR(at.st_mode) ? skipped.contains(at.st_ino)
+                                : at.st_nlink > 1 && !skipped.insert(at.st_ino).second) {
             return;
         }
         bytes += static_cast<std::int64_t>(at.st_blocks) * 512;
@@ -56,7 +57,7 @@ std::int64_t measure(
             const io::UniqueFd below(
                 openat(directory, name.data(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
             );
-            bytes += below ? measure(below.get(), device, depth + 1, entries, linked) : 0;
+            bytes += below ? measure(below.get(), device, depth + 1, entries, skipped) : 0;
         }
     });
     return bytes;
@@ -73,9 +74,14 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MeasureAlloc& work) {
         return from_errno(alloc_dir(work.alloc), errno);
     }
     std::size_t entries = 0;
-    // A file with several names counts once.
-    std::set<ino_t> linked;
-    return std::to_string(measure(fd.get(), at.st_dev, 0, entries, linked));
+    // The inodes that are not counted, or not again: a file with several names counts once.
+    std::set<ino_t> skipped;
+    // Logs have limits of their own.
+    struct stat logs{};
+    if (fstatat(fd.get(), "alloc/logs", &logs, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(logs.st_mode)) {
+        skipped.insert(logs.st_ino);
+    }
+    return std::to_string(measure(fd.get(), at.st_dev, 0, entries, skipped));
 }
 
 void DiskTaskFiles::release(const Uuid& alloc) {

@@ -215,7 +215,7 @@ spare: starts a spare instance on another node after a few seconds of silence; f
 size: the size in MB
 sticky: a replacement inherits `alloc/data` and `local/`, and waits for the same node unless it is down, draining or excluded by the job
 migrate: copies that data if the replacement runs on another node
-! An allocation that exceeds the size is stopped with `Disk Resources Exceeded`. Store persistent data in a `volume`.
+! An allocation that exceeds the size, without its logs, gets a warning, and is stopped if it fills the node's disk. Store persistent data in a `volume`.
 
 # volume guides/volumes.md
 > Requests storage that outlives the allocation. Tasks access it through a `volume_mount`.

@@ -13,7 +13,7 @@ import time
 import urllib.parse
 
 import pytest
-from driver_support import events, finished, job, nothing_left, output, purge, refusal, run, running, start_agent, stop, wait_output, words_of
+from driver_support import events, finished, job, nothing_left, output, purge, refusal, run, running, start_agent, stop, wait_output
 from harness import ApiError, Cluster, until
 from access.test_acl import ACL, TokenApi, bootstrap
 
@@ -364,13 +364,9 @@ except OSError as error:
     assert text == "/secrets/big 28\n/dev/shm/big 28\ninodes 28\ndescriptors 24\n", (text, state["Events"])
     # Others still have room for theirs.
     assert said(agent, "secretive", sh("echo mine > /secrets/s && cat /secrets/s")) == "mine\n"
-    hog = job("hog", "exec", sh("head -c 40000000 /dev/zero > /local/big; sleep 600"), group={"EphemeralDisk": {"SizeMB": 12}},
-              LogConfig={"MaxFiles": 1, "MaxFileSizeMB": 1})
-    alloc, state = finished(agent, run(agent, hog))
-    assert any("12 MB" in words_of(e) for e in state["Events"]), state["Events"]
     before = len(output(agent, neighbour))
     until("the neighbour to go on", lambda: len(output(agent, neighbour)) > before)
     assert agent.api().get("/v1/agent/health")["client"]["ok"]
     stop(agent, "steady")
-    for name in ("steady", "glutton", "hog"):
+    for name in ("steady", "glutton"):
         purge(agent, name)

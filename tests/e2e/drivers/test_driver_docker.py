@@ -424,7 +424,8 @@ def test_the_groups_network_is_joined(place, mode):
     if mode == "bridge" and not (os.path.exists("/usr/lib/cni/bridge") and shutil.which("iptables")):
         pytest.skip("containernetworking-plugins or iptables is not installed")
     name = run(agent, job(f"{driver}-{mode}", driver, config(
-        "echo links $(ls /sys/class/net); echo at $NOMAD_ALLOC_ADDR_web; cat /etc/hosts; echo name $(hostname); sleep 600", network_mode=""), kind="service",
+        "echo links $(ls /sys/class/net); echo at $NOMAD_ALLOC_ADDR_web; cat /etc/hosts /etc/resolv.conf; echo name $(hostname); sleep 600",
+        network_mode="", dns_servers=["192.0.2.53"]), kind="service",
         group={"Networks": [{"Mode": mode, "Hostname": "box", "DynamicPorts": [{"Label": "web", "To": 80}] if mode == "bridge" else None}]}))
     alloc = running(agent, name, 120)
     text = wait_output(agent, alloc["ID"], "name ")
@@ -433,6 +434,7 @@ def test_the_groups_network_is_joined(place, mode):
     else:
         address = agent.api().wait("its address", f"/v1/allocation/{alloc['ID']}", lambda a: a.get("NetworkStatus") and a["NetworkStatus"]["Address"])
         assert "links eth0 lo\n" in text and f"at {address}:80" in text and f"{address} box" in text, text
+        assert "nameserver 192.0.2.53\n" in text, text
         if driver == "docker":
             assert "name box" in text, text
     restart(agent)

@@ -1,20 +1,69 @@
-"""A restart honors shutdown_delay, with a real agent."""
-from harness import Cluster
+"""A restart is one sequence, and `job restart` takes turns, with a real agent."""
+import concurrent.futures
+from pathlib import Path
+
+import pytest
+from harness import Cluster, until
 
 S = 1_000_000_000
 
 
-def test_a_restart_waits_for_the_shutdown_delay_unless_it_is_skipped():
+@pytest.fixture(scope="module", name="agent")
+def an_agent():
     with Cluster() as cluster:
-        agent = cluster.ready()
-        api = agent.api()
-        task = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sleep", "args": ["600"]}, "ShutdownDelay": 600 * S}
-        api.put("/v1/jobs", {"Job": {"ID": "slow", "TaskGroups": [{"Name": "g", "Update": {"MaxParallel": 0}, "Tasks": [task]}]}})
+        yield cluster.ready()
 
-        def wait(wanted):
-            api.wait_allocs("slow", lambda allocs: allocs and allocs[0]["TaskStates"] and wanted(allocs[0]["TaskStates"]["t"]))
-        wait(lambda state: state["State"] == "running")
-        agent.cli("job", "restart", "-no-shutdown-delay", "-yes", "slow")
-        wait(lambda state: state["State"] == "running" and state["Restarts"] == 1)
-        agent.cli("job", "restart", "-yes", "slow")
+
+def start(agent, name, script, count=1, **task):
+    """Runs a service job, and returns its allocations' IDs once they have printed something."""
+    api = agent.api()
+    task = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sh", "args": ["-c", script]}, "Resources": {"CPU": 20, "MemoryMB": 32}, **task}
+    api.put("/v1/jobs", {"Job": {"ID": name, "TaskGroups": [{"Name": "g", "Count": count, "Update": {"MaxParallel": 0}, "Tasks": [task]}]}})
+    api.wait_allocs(name, lambda allocs: [one["ClientStatus"] for one in allocs] == ["running"] * count)
+    ids = [one["ID"] for one in api.get(f"/v1/job/{name}/allocations")]
+    until("the tasks' output", lambda: all(api.logs(one, "t") for one in ids))
+    return ids
+
+
+def test_a_restart_waits_for_the_shutdown_delay_unless_it_is_skipped(agent):
+    start(agent, "slow", "echo up; exec sleep 600", ShutdownDelay=600 * S)
+    api = agent.api()
+
+    def wait(wanted):
+        api.wait_allocs("slow", lambda allocs: wanted(allocs[0]["TaskStates"]["t"]))
+    agent.cli("job", "restart", "-no-shutdown-delay", "-yes", "slow")
+    wait(lambda state: state["State"] == "running" and state["Restarts"] == 1)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        restart = pool.submit(agent.cli, "job", "restart", "-yes", "slow", check=False)
         wait(lambda state: state["Restarts"] == 1 and state["Events"][-1]["Type"] == "Waiting for shutdown delay")
+        assert not restart.done()
+        api.delete("/v1/job/slow?no_shutdown_delay=true")
+        assert restart.result().returncode == 1 and "stopped during its restart" in restart.result().stderr
+
+
+@pytest.mark.parametrize("size", [1, 2])
+def test_batches_take_turns_and_stopping_tasks_take_requests(agent, tmp_path, size):
+    name, api = f"turns{size}", agent.api()
+    ids = start(agent, name, f"trap 'touch {tmp_path}/$NOMAD_ALLOC_ID' INT; echo up; while :; do sleep 0.05; done", count=2, KillTimeout=30 * S)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        restart = pool.submit(agent.cli, "job", "restart", "-yes", "-batch-size", str(size), name)
+        for _ in range(len(ids) // size):
+            until("a batch to be stopping", lambda: len(list(tmp_path.iterdir())) >= size)
+            stopping = [path.name for path in tmp_path.iterdir()]
+            for alloc in stopping:
+                assert "alive" in agent.cli("alloc", "exec", "-i=false", "-t=false", alloc, "/bin/echo", "alive").stdout
+                assert "up" in api.logs(alloc, "t")
+            assert len(list(tmp_path.iterdir())) == size and not restart.done()
+            for alloc in stopping:
+                Path(tmp_path, alloc).unlink()
+                agent.cli("alloc", "signal", "-s", "SIGKILL", alloc)
+        restart.result()
+    api.wait_allocs(name, lambda allocs: [one["TaskStates"]["t"]["Restarts"] for one in allocs] == [1, 1])
+
+    until("the second instance's trap", lambda: api.logs(ids[0], "t").count("up") == 2)
+    api.delete(f"/v1/job/{name}")
+    until("the task to be stopping", Path(tmp_path, ids[0]).exists)
+    assert "alive" in agent.cli("alloc", "exec", "-i=false", "-t=false", ids[0], "/bin/echo", "alive").stdout
+    for alloc in ids:
+        agent.cli("alloc", "signal", "-s", "SIGKILL", alloc, check=alloc == ids[0])
+    api.wait("the end", f"/v1/allocation/{ids[0]}", lambda one: one["ClientStatus"] == "complete", deadline=15)

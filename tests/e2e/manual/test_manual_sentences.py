@@ -118,6 +118,7 @@ ELSEWHERE = {
     "job status ID": "tests/e2e/batch_queue/test_batch_queue.py",
     "job restart -no-shutdown-delay": "tests/e2e/jobs/test_restart_delay.py",
     "alloc stop -abandon-disk": "tests/e2e/jobs/test_full_cluster.py",
+    "alloc signal -s SIGKILL": "tests/e2e/jobs/test_restart_delay.py",
     "job restart -rolling": "tests/e2e/deploy/test_everyday_commands.py",
     "job stop -global": "tests/e2e/cluster/test_multiregion.py",
     "nomad-lite alloc keep ID": "tests/e2e/workflows/test_outputs.py",

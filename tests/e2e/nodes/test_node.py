@@ -334,12 +334,17 @@ def test_host_volumes_fixed_and_made(agent):
                     "RequestedCapabilities": [{"AccessMode": "single-node-writer", "AttachmentMode": "file-system"}]}})
 
 
-def test_a_task_that_fills_its_disk_is_ended(agent):
-    group = {"EphemeralDisk": {"SizeMB": 12}}
-    logs = {"MaxFiles": 1, "MaxFileSizeMB": 1}
-    agent.api().put("/v1/jobs", job("hog", "head -c 30000000 /dev/zero > local/big; exec sleep 300", group=group, LogConfig=logs))
-    _, events = ended(agent, "hog", "failed")
-    assert any(e["Type"] == "Disk Resources Exceeded" and "12 MB" in e["DisplayMessage"] for e in events), events
+def test_a_task_that_exceeds_its_disk_is_warned_and_its_logs_do_not_count(agent):
+    api = agent.api()
+    script = "head -c 14000000 /dev/zero > local/big; head -c 9000000 /dev/zero > ../alloc/logs/more; exec sleep 300"
+    api.put("/v1/jobs", job("hog", script, group={"EphemeralDisk": {"SizeMB": 12}}, LogConfig={"MaxFiles": 1, "MaxFileSizeMB": 1}))
+
+    def warnings():
+        states = [state for alloc in api.get("/v1/job/hog/allocations") for state in (alloc["TaskStates"] or {}).values()]
+        return [e["DisplayMessage"] for state in states if state["State"] == "running" for e in state["Events"] if e["Type"] == "Disk Size Exceeded"]
+    until("the warning", warnings)
+    assert "files take 14 MB, but its ephemeral_disk size is 12 MB" in warnings()[0]
+    api.delete("/v1/job/hog?purge=true")
 
 
 def test_max_run_duration(agent):

@@ -176,9 +176,6 @@ EVENTS = {
     "undelayed": (job("undelayed", task("exec sleep 300", ShutdownDelay=60 * S), kind="service"),
                   lambda a, n: a.api().delete(f"/v1/job/{n}?no_shutdown_delay=true"), "t",
                   [*RUNS, ("Skipping shutdown delay", "Skipping shutdown_delay of 1m0s before killing the task."), *KILL]),
-    "full-disk": (job("full-disk", task("head -c 20000000 /dev/zero > local/big; exec sleep 300", LogConfig={"MaxFiles": 1, "MaxFileSizeMB": 1}),
-                      EphemeralDisk={"SizeMB": 12}), None, "t",
-                  [*RUNS, ("Disk Resources Exceeded", r".*12 MB.*"), ("Killing", r".+"), KILL[1], KILL[2]]),
     "no-volume": (job("no-volume", task("true", Templates=[{"EmbeddedTmpl": "{{ .x", "DestPath": "local/x"}])), None, "t",
                   [*START, ("Killing", r"Template failed: .+")]),
 }

@@ -117,7 +117,9 @@ void NodeEffects::look_at_disk() const {
         return all == 0 ? 0.0 : 100.0 * static_cast<double>(all - left) / static_cast<double>(all);
     };
     parts_.loop->feed(client::DiskRoom{
-        .used = percent(at.f_blocks, at.f_bfree), .inodes_used = percent(at.f_files, at.f_ffree)
+        .used = percent(at.f_blocks, at.f_bfree),
+        .inodes_used = percent(at.f_files, at.f_ffree),
+        .free_bytes = std::uint64_t{at.f_bavail} * at.f_frsize
     });
 }
 

@@ -1,0 +1,69 @@
+#pragma once
+// An allocation's progress through the restarts that users have requested, one at a time.
+// AllocRunner owns it and advances it in alloc_restart.cc.
+//
+//   Idle -> Deregistering -> Delay -> Restarting -> Registering -> Idle
+//
+// Every stage but Idle ends at `due` at the latest, and every request gets exactly one result.
+
+#include "base/error.h"
+#include "base/time.h"
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace nl::client {
+
+/// How long restarted tasks may take to start, beyond the time that they may take to stop.
+inline constexpr Duration kRestartStartLimit = minutes(5);
+
+struct RestartScope {
+    /// If empty, the running tasks restart, and the group's services and delay take part.
+    std::string task;
+    /// Tasks that have finished run again too.
+    bool all_tasks{};
+    bool skip_delay{};
+
+    friend bool operator==(const RestartScope&, const RestartScope&) = default;
+};
+
+struct RestartRequest {
+    /// Identifies the request's result.
+    std::uint64_t id{};
+    RestartScope scope;
+};
+
+struct RestartResult {
+    std::uint64_t id{};
+    Result<void> result;
+};
+
+struct RestartProgress {
+    enum class Stage : unsigned char { Idle, Deregistering, Delay, Restarting, Registering };
+
+    /// Returns true if the services of a task, or of the group for "", must not be registered.
+    bool withholds(const std::string& owner) const {
+        return (stage == Stage::Deregistering || stage == Stage::Delay) &&
+               (scope.task.empty() || scope.task == owner);
+    }
+    bool waits_for_catalogue() const {
+        return stage == Stage::Deregistering || stage == Stage::Registering;
+    }
+
+    Stage stage{Stage::Idle};
+    Instant due{Instant::max()};
+    /// The restart in progress, and the requests that it fulfills.
+    RestartScope scope;
+    std::vector<std::uint64_t> served;
+    /// The tasks that must start again, with the attempt that the restart ends.
+    std::map<std::string, std::uint64_t> awaited;
+    /// The checks passed before the restart, and must pass again.
+    bool awaits_checks{};
+    /// Oldest first; protocol::kMaxOpenCalls at most.
+    std::vector<RestartRequest> queued;
+    std::vector<RestartResult> results;
+};
+
+}  // namespace nl::client
