@@ -263,6 +263,7 @@ private:
                 ignored_.emplace_back("the Procfile's web");
             }
             use_container("An image", 0);
+            out_.is_port_assumed = serves() && !options_.port;
             out_.command = options_.command;
             return {};
         }

@@ -17,6 +17,9 @@ namespace {
 constexpr Duration kPullPollInterval = milliseconds(250);
 /// Nodes end a pull after their image_pull_timeout. This also allows for those queued before it.
 constexpr Duration kPullWaitMax = minutes(30);
+/// The constraint that keeps a task on the nodes that have its image.
+constexpr const char* kNodeNameAttribute = "${node.unique.name}";
+constexpr const char* kOneOfOperand = "set_contains_any";
 
 /// Returns the image of a task that the node's engine resolves without the task's help.
 std::string resolvable_image(Doc task) {
@@ -53,7 +56,14 @@ std::optional<ResolvedImage> registered_image(const std::string& name, Doc regis
         const Value::Map& labels = driver_map_option(task, "labels");
         if (const auto id = labels.find(drivers::kImageIdLabel);
             image == name && id != labels.end()) {
-            return ResolvedImage{.reference = name, .id = Doc(id->second).text()};
+            ResolvedImage out{.reference = name, .id = Doc(id->second).text()};
+            for (const Doc constraint : task["Constraints"].list()) {
+                if (constraint["LTarget"].text() == kNodeNameAttribute &&
+                    constraint["Operand"].text() == kOneOfOperand) {
+                    out.nodes = comma_list(constraint["RTarget"].text());
+                }
+            }
+            return out;
         }
         if (image.starts_with(name + "@") || (image == name && name.contains('@'))) {
             return ResolvedImage{.reference = image};
@@ -62,7 +72,22 @@ std::optional<ResolvedImage> registered_image(const std::string& name, Doc regis
     return std::nullopt;
 }
 
-ResolvedImage describe_choice(const std::string& name, Doc chosen, const std::vector<Doc>& nodes) {
+/// Images that each node has built for itself differ, so a copy counts as outdated only if the tag
+/// has moved on another node since the last deployment, and not on this one.
+bool has_outdated_copy(const std::string& name, Doc chosen, Doc node, Doc registered) {
+    const auto running = registered_image(name, registered);
+    if (!running ||
+        node["Images"][name]["Tagged"].integer() > read_time(registered["SubmitTime"]).unix_ns) {
+        return false;
+    }
+    return running->id != chosen["ID"].text() ||
+           (!running->nodes.empty() &&
+            std::ranges::count(running->nodes, node["NodeName"].text()) == 0);
+}
+
+ResolvedImage describe_choice(
+    const std::string& name, Doc chosen, const std::vector<Doc>& nodes, Doc registered
+) {
     ResolvedImage out{.reference = name};
     for (const Doc path : chosen["Volumes"].list()) {
         out.volumes.push_back(strings::clean_path("/" + path.text()));
@@ -71,10 +96,14 @@ ResolvedImage describe_choice(const std::string& name, Doc chosen, const std::ve
     bool was_copied = false;
     for (const Doc node : nodes) {
         const Doc own = node["Images"][name];
-        if (!own.is_null() && own["Layers"].list() == chosen["Layers"].list()) {
-            out.nodes.push_back(node["NodeName"].text());
-            was_copied = was_copied || registry_digest(name, own).empty();
+        if (own.is_null()) {
+            continue;
         }
+        const bool is_same = own["Layers"].list() == chosen["Layers"].list();
+        if (is_same || !has_outdated_copy(name, chosen, node, registered)) {
+            out.nodes.push_back(node["NodeName"].text());
+        }
+        was_copied = was_copied || (is_same && registry_digest(name, own).empty());
     }
     // An image that was loaded on each node may be in no registry that they can reach.
     const bool is_pullable = name.contains('@') || (!digest.empty() && !was_copied);
@@ -119,14 +148,14 @@ public:
         if (!nodes_.empty() && (must_pull || follows_registry || (newest.is_null() && !running))) {
             const auto pulled = pull(name);
             if (pulled) {
-                return describe_choice(name, *pulled, {});
+                return describe_choice(name, *pulled, {}, registered);
             }
             if (must_pull || (newest.is_null() && !running)) {
                 return std::unexpected(pulled.error());
             }
             context_.ui().warn(pulled.error().message + ". The nodes' copy is used.");
         }
-        return newest.is_null() ? running : describe_choice(name, newest, nodes_);
+        return newest.is_null() ? running : describe_choice(name, newest, nodes_, registered);
     }
 
 private:
@@ -234,8 +263,8 @@ void pin_images(Value& job, const Map<ResolvedImage>& images) {
         if (!image.nodes.empty()) {
             Value::List constraints = Doc(*task)["Constraints"].list();
             constraints.emplace_back(Value::Map{
-                {"LTarget", "${node.unique.name}"},
-                {"Operand", "set_contains_any"},
+                {"LTarget", kNodeNameAttribute},
+                {"Operand", kOneOfOperand},
                 {"RTarget", fmt::format("{}", fmt::join(image.nodes, ","))}
             });
             (*task->as_map())["Constraints"] = std::move(constraints);
