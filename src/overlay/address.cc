@@ -11,11 +11,14 @@ namespace {
 
 constexpr std::uint32_t kRangeBitsMin = 10;
 constexpr std::uint32_t kRangeBitsMax = 15;
-/// 10.0.0.0/8, 172.16.0.0/12 and 100.64.0.0/10.
-constexpr std::array<Cidr, 3> kPrivateRanges{{{0x0a000000, 8}, {0xac100000, 12}, {0x64400000, 10}}};
-/// 10.72, 10.184, 10.216 and 100.88, which avoid the defaults of Kubernetes, Podman and the clouds.
+/// 10.0.0.0/8, 172.16.0.0/12, 100.64.0.0/10 and 198.18.0.0/15, none of which is routed publicly.
+constexpr std::array<Cidr, 4> kPrivateRanges{
+    {{0x0a000000, 8}, {0xac100000, 12}, {0x64400000, 10}, {0xc6120000, 15}}
+};
+/// 10.72, 10.184, 10.216 and 198.18, which avoid the defaults of Kubernetes, Podman and the clouds.
+/// Tailscale's firewall rules drop all of 100.64.0.0/10.
 constexpr std::array<Cidr, 4> kDefaultRanges{
-    {{0x0a480000, 13}, {0x0ab80000, 13}, {0x0ad80000, 13}, {0x64580000, 13}}
+    {{0x0a480000, 13}, {0x0ab80000, 13}, {0x0ad80000, 13}, {0xc6120000, 15}}
 };
 
 template <class Number>

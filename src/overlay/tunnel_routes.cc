@@ -4,6 +4,11 @@ namespace nl::overlay {
 
 TunnelRoutes::TunnelRoutes(const View& view, const std::set<Uuid>& linked) {
     for (const auto& [key, node] : view.nodes()) {
+        if (node.is_usable()) {
+            for (const Address address : node.host_addresses) {
+                names_.emplace(format_address(address), node.name);
+            }
+        }
         if (!node.report.ready || !linked.contains(node.id)) {
             continue;
         }
@@ -27,6 +32,11 @@ void TunnelRoutes::apply(model::ServiceRegistration& row) const {
         row.private_address = format_address(host->address);
         row.private_port = row.port;
     }
+}
+
+std::string TunnelRoutes::node_at(const std::string& address) const {
+    const auto found = names_.find(address);
+    return found != names_.end() ? found->second : "";
 }
 
 }  // namespace nl::overlay

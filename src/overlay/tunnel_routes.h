@@ -15,6 +15,9 @@ public:
 
     /// Sets the private address and port if the tunnel is to be used, and clears them otherwise.
     void apply(model::ServiceRegistration& row) const;
+    /// Returns the name of the node on the private network that has this host address, or "".
+    /// Traffic to it should take the tunnel.
+    std::string node_at(const std::string& address) const;
     friend bool operator==(const TunnelRoutes&, const TunnelRoutes&) = default;
 
 private:
@@ -25,6 +28,8 @@ private:
         friend bool operator==(const Host&, const Host&) = default;
     };
     std::map<Uuid, Host> hosts_;
+    /// The names of nodes by host address.
+    std::map<std::string, std::string> names_;
 };
 
 }  // namespace nl::overlay

@@ -148,6 +148,25 @@ std::string iptables_commands(const IptablesChain& chain, bool in_use, std::stri
     return out;
 }
 
+/// Returns the words of a rule without what iptables-save adds to them, in no particular order.
+std::vector<std::string_view> iptables_words(std::string_view rule) {
+    std::vector<std::string_view> out;
+    for (std::string_view word : strings::split(rule, " ")) {
+        if (!out.empty() && out.back() == "-m" && (word == "tcp" || word == "udp")) {
+            out.pop_back();
+            continue;
+        }
+        if (word.ends_with("/32") || word.ends_with("/128")) {
+            word = word.substr(0, word.rfind('/'));
+        }
+        if (!word.empty()) {
+            out.push_back(word);
+        }
+    }
+    std::ranges::sort(out);
+    return out;
+}
+
 }  // namespace
 
 std::string iptables_script(const BridgeRules& rules, std::string_view saved) {
@@ -171,17 +190,35 @@ bool iptables_has_rules(const BridgeRules& rules, std::string_view saved) {
     const std::vector<std::string_view> lines = strings::split(saved, "\n");
     return std::ranges::all_of(iptables_chains(rules), [&](const IptablesChain& chain) {
         const std::string member = fmt::format("-A {} ", chain.name);
-        const auto is_member = [&](std::string_view line) { return line.starts_with(member); };
+        std::vector<std::string_view> actual;
+        for (const std::string_view line : lines) {
+            if (line.starts_with(member)) {
+                actual.push_back(line.substr(member.size()));
+            }
+        }
         const auto jumps = [&](const std::string& caller) {
             return saved.contains(fmt::format("-A {} -j {}\n", caller, chain.name));
         };
-        return std::ranges::count_if(lines, is_member) == std::ssize(chain.rules) &&
+        return std::ranges::equal(actual, chain.rules, {}, iptables_words, iptables_words) &&
                std::ranges::all_of(chain.callers, jumps);
     });
 }
 
 std::string nftables_table(const BridgeRules& rules) {
     return fmt::format("{} nomad_bridge_{}", rules.subnet.is_ipv6() ? "ip6" : "ip", rules.owner);
+}
+
+bool nftables_has_rules(const BridgeRules& rules, std::string_view table) {
+    std::vector<std::string_view> actual = strings::split(table, "\n");
+    std::erase_if(actual, [](std::string_view line) { return !line.contains(" dport "); });
+    const auto is_rule_of = [](std::string_view line, const PortForward& one) {
+        return line.ends_with(" " + forward_target(one)) &&
+               line.contains(fmt::format(" dport {} ", one.host_port)) &&
+               line.contains(one.host_ip.empty() ? "fib daddr" : " daddr " + one.host_ip + " ");
+    };
+    return table.contains("masquerade") && table.contains(rules.subnet.cidr()) &&
+           table.contains("chain forward") != rules.is_routed &&
+           std::ranges::equal(actual, rules.forwards, is_rule_of);
 }
 
 std::string nftables_script(const BridgeRules& rules) {

@@ -41,11 +41,13 @@ struct BridgeRules {
 
 /// Returns the input for `iptables-restore --noflush`. `saved` is the output of iptables-save.
 std::string iptables_script(const BridgeRules& rules, std::string_view saved);
-/// Returns true if `saved` has as many rules of this owner as it should.
+/// Returns true if `saved` has exactly the desired rules of this owner.
 bool iptables_has_rules(const BridgeRules& rules, std::string_view saved);
 
 /// Returns the family and name of the nftables table, such as "ip nomad_bridge_0123abcd".
 std::string nftables_table(const BridgeRules& rules);
+/// Returns true if the listing of that table has the desired port mappings.
+bool nftables_has_rules(const BridgeRules& rules, std::string_view table);
 /// Returns the input for `nft -f`.
 std::string nftables_script(const BridgeRules& rules);
 

@@ -82,9 +82,7 @@ bool has_bridge_rules(const BridgeRules& rules) {
         return iptables_has_rules(rules, saved_iptables_rules(rules).value_or(""));
     }
     const auto table = run_firewall_tool({"nft", "list table " + nftables_table(rules)});
-    return table && table->contains("masquerade") &&
-           table->contains("chain forward") != rules.is_routed &&
-           strings::split(*table, " dport ").size() == rules.forwards.size() + 1;
+    return table && nftables_has_rules(rules, *table);
 }
 
 Result<void> admit_to_firewalld(const std::string& bridge) {

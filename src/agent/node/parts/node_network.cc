@@ -1,6 +1,7 @@
 #include "agent/node/parts/node_network.h"
 
 #include "agent/config/addresses/addresses.h"
+#include "drivers/overlay/resolver_repair.h"
 #include "io/clock.h"
 #include "io/dns/forwarder.h"
 #include "io/files.h"
@@ -11,7 +12,7 @@ namespace nl::agent {
 namespace {
 
 constexpr Duration kNetworkTick = seconds(1);
-/// How long an allocation waits for its address.
+/// How long an allocation waits for its address once the servers have been reached.
 constexpr Duration kPrivateAddressTimeout = seconds(60);
 /// Limits the rate of saving the directory to 200 kB per second.
 constexpr Duration kSaveDelayPerByte{5'000};
@@ -215,9 +216,12 @@ void NodeNetwork::publish_state() {
         node_loop_->post([this, attributes] { handlers_.on_attributes(attributes); });
     }
     if (handlers_.on_routes) {
-        const auto routes = address.empty()
-                                ? overlay::TunnelRoutes()
-                                : overlay::TunnelRoutes(view_, data_plane_->linked_nodes());
+        const auto routes =
+            !data_plane_ || !options_.enabled
+                ? overlay::TunnelRoutes()
+                : overlay::TunnelRoutes(
+                      view_, address.empty() ? std::set<Uuid>() : data_plane_->linked_nodes()
+                  );
         if (std::exchange(routes_, routes) != routes) {
             node_loop_->post([this, routes] { handlers_.on_routes(routes); });
         }
@@ -276,16 +280,27 @@ bool NodeNetwork::try_finish(Pending& pending) {
     if (address && *address != 0) {
         done.result->status.private_address = overlay::format_address(*address);
         if (pending.uses_resolver && view_.self() != nullptr) {
+            const Box<model::DNSConfig> without = done.result->status.dns;
             use_private_resolver(
                 done.result->status.dns, overlay::format_address(view_.self()->router_address())
             );
+            if (!done.made && without && !without->servers.empty()) {
+                drivers::repair_resolver_files(
+                    setup_->state_dir, done.alloc, *without, *done.result->status.dns
+                );
+            }
         }
         return true;
     }
     std::string problem = !address      ? address.error().message
                           : data_plane_ ? data_plane_->report().problem
-                          : syncing_    ? ""
                                         : "it is disabled";
+    // Only the servers can say whether there is an address, and after a boot no task starts before
+    // they have answered. A recovered task does not wait for a network that is broken.
+    if (syncing_ || (data_plane_ && !has_synced_ && address && (done.made || problem.empty()))) {
+        pending.deadline = io::now() + kPrivateAddressTimeout;
+        return false;
+    }
     // A node on which the network has never worked runs ordinary allocations without delay.
     if (address && io::now() < pending.deadline &&
         (problem.empty() || pending.required || !router_address().empty())) {
