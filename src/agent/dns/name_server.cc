@@ -4,6 +4,7 @@
 #include "io/entropy.h"
 
 #include <netinet/in.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <charconv>
@@ -102,21 +103,55 @@ NameServer::~NameServer() {
 
 // ---- listening
 
+void NameServer::inherit(const NamesHandover& handover) {
+    inherited_ = handover.listeners;
+    follows_ = handover.follows;
+}
+
+void NameServer::close_inherited() {
+    for (const InheritedListener& unused : std::exchange(inherited_, {})) {
+        ::close(static_cast<int>(unused.udp));
+        ::close(static_cast<int>(unused.tcp));
+    }
+}
+
+std::vector<InheritedListener> NameServer::stop_reading() {
+    std::vector<InheritedListener> out;
+    const auto add = [&](const Place& place) {
+        if (place.listener) {
+            const io::DnsSockets sockets = place.listener->stop_reading();
+            out.push_back({place.key, sockets.udp, sockets.tcp});
+        }
+    };
+    for (const auto& place : places_) {
+        add(*place);
+    }
+    add(router_);
+    return out;
+}
+
+Result<void> NameServer::open_listener(Place& place, const std::string& address, std::string key) {
+    const auto handler = [this, &place](BytesView message, const io::DnsClient& client) {
+        return serve(place, message, client);
+    };
+    place.key = std::move(key);
+    const auto found = std::ranges::find(inherited_, place.key, &InheritedListener::key);
+    if (found == inherited_.end()) {
+        NL_TRY(place.listener, io::DnsListener::open(reactor_, address, handler));
+        return {};
+    }
+    const io::DnsSockets sockets{static_cast<int>(found->udp), static_cast<int>(found->tcp)};
+    inherited_.erase(found);
+    NL_TRY(place.listener, io::DnsListener::adopt(reactor_, sockets, handler));
+    return {};
+}
+
 Result<void> NameServer::listen(const std::string& address, std::uint16_t port, bool is_bridge) {
     auto place = std::make_unique<Place>();
     place->address = dns::address_bytes(address);
     place->port = port;
     place->is_bridge = is_bridge;
-    NL_TRY(
-        place->listener,
-        io::DnsListener::open(
-            reactor_,
-            join_port(address, port),
-            [this, at = place.get()](BytesView message, const io::DnsClient& client) {
-                return serve(*at, message, client);
-            }
-        )
-    );
+    NL_TRY_VOID(open_listener(*place, join_port(address, port), join_port(address, port)));
     places_.push_back(std::move(place));
     return {};
 }

@@ -3,6 +3,7 @@
 // forwards other names to the host's resolvers. It runs in the DNS process (names_process.h), and
 // all calls must be on its reactor thread.
 
+#include "agent/dns/names_handover.h"
 #include "agent/dns/names_protocol.h"
 #include "agent/dns/region_names.h"
 #include "dns/known_services.h"
@@ -62,6 +63,13 @@ public:
 
     /// Opens the listeners, reporting failures as warnings.
     NamesReady open();
+    /// Makes this server use a predecessor's sockets instead of opening new ones. Call before
+    /// open().
+    void inherit(const NamesHandover& handover);
+    /// Closes the inherited sockets that were not used.
+    void close_inherited();
+    /// Stops reading queries, and returns the sockets for a successor.
+    std::vector<InheritedListener> stop_reading();
     const NamesSetup& setup() const { return setup_; }
 
     /// Starts a full resync. Known services are served until it completes, and those not resent are
@@ -86,6 +94,8 @@ private:
         std::string address;
         std::uint16_t port{};
         bool is_bridge{};
+        /// Identifies the sockets in a handover.
+        std::string key;
 
         /// The router's listener may have been closed since the query arrived.
         void answer(const io::DnsClient& client, BytesView message) const {
@@ -109,6 +119,7 @@ private:
     static Subnet parse_subnet(const std::string& text);
     static std::string gateway_of(const Subnet& subnet);
     Result<void> listen(const std::string& address, std::uint16_t port, bool is_bridge);
+    Result<void> open_listener(Place& place, const std::string& address, std::string key);
     BytesView serve(Place& place, BytesView message, const io::DnsClient& client);
     BytesView work(
         Place& place, BytesView message, const io::DnsClient& client, std::optional<Instant> until
@@ -172,6 +183,7 @@ private:
     dns::AnswerWriter private_writer_;
     Place router_;
     std::uint64_t router_inode_{0};
+    std::vector<InheritedListener> inherited_;
     // The DNS forwarder and the cross-region cache. Declared last, because their pending callbacks
     // use the members above.
     std::unique_ptr<io::DnsForwarder> forwarder_;

@@ -1,6 +1,7 @@
 #include "agent/dns/names_process.h"
 
 #include "agent/dns/name_server.h"
+#include "agent/dns/names_handover.h"
 #include "io/clock.h"
 #include "io/frame_socket.h"
 #include "io/peer/reactor.h"
@@ -19,6 +20,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <future>
 #include <map>
 #include <memory>
@@ -31,17 +33,24 @@ namespace {
 constexpr Duration kIdleWait = seconds(30);
 constexpr Duration kOrphanWait = hours(24 * 7);
 constexpr Duration kCountsEvery = seconds(1);
+/// How long forwarded queries may take to finish after a handover.
+constexpr Duration kNamesHandoverGrace = seconds(2);
 
 class NamesProcess final : public io::peer::Reactor::Watcher,
                            public std::enable_shared_from_this<NamesProcess> {
 public:
-    explicit NamesProcess(int listener) : listener_(listener) {}
-    ~NamesProcess() override { ::close(listener_); }
+    NamesProcess(std::string directory, int lock, int listener)
+        : directory_(std::move(directory)), lock_(lock), listener_(listener) {}
+
+    bool has_handed_over() const { return has_handed_over_; }
 
     /// Returns when the process should exit.
-    void run() {
-        reactor_.run_and_wait([this] {
-            reactor_.watch(listener_, shared_from_this());
+    void run(const std::optional<NamesHandover>& inherited) {
+        reactor_.run_and_wait([&] {
+            if (inherited) {
+                take_over(*inherited);
+            }
+            listener_watch_ = reactor_.watch(listener_, shared_from_this());
             wait_for_agent();
             report();
         });
@@ -67,6 +76,10 @@ public:
                 agent_->close();
                 fail_remote_queries();
             }
+            ucred peer{};
+            socklen_t size = sizeof peer;
+            agent_pid_ =
+                ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 ? peer.pid : 0;
             agent_ = io::FrameSocket::start(
                 reactor_,
                 fd,
@@ -99,7 +112,9 @@ private:
 
     void wait_for_agent() {
         reactor_.cancel(leave_timer_);
-        const Duration time = server_ && server_->has_containers() ? kOrphanWait : kIdleWait;
+        const Duration time = has_handed_over_                       ? kNamesHandoverGrace
+                              : server_ && server_->has_containers() ? kOrphanWait
+                                                                     : kIdleWait;
         leave_timer_ = reactor_.run_at(io::now() + time, [this] {
             leave_timer_ = 0;
             end();
@@ -107,11 +122,15 @@ private:
     }
 
     void handle(BytesView frame) {
+        if (has_handed_over_) {
+            return;
+        }
         auto message = decode<ToNames>(frame);
         if (!message || message->end) {
             end();
             return;
         }
+        journal_.record(*message);
         if (message->setup) {
             set_up(std::move(*message->setup));
         }
@@ -137,29 +156,77 @@ private:
         }
     }
 
+    void create_server(NamesSetup setup) {
+        server_ = std::make_unique<NameServer>(
+            reactor_,
+            std::move(setup),
+            NameServer::Handlers{
+                .follow =
+                    [this] {
+                        FromNames message;
+                        message.follow = true;
+                        send(message);
+                    },
+                .query_region = [this](
+                                    const dns::Zone::Foreign& service, auto done
+                                ) { query_remote_service(service, std::move(done)); }
+            }
+        );
+    }
+
+    /// No query is read before this returns, because it runs on the reactor's thread.
+    void take_over(const NamesHandover& handover) {
+        create_server(handover.setup);
+        server_->inherit(handover);
+        ready_ = server_->open();
+        server_->on_agent_connected();
+        for (const std::string& message : handover.messages) {
+            handle(message);
+        }
+        server_->close_inherited();
+        server_->on_agent_disconnected();
+    }
+
+    /// Returns false if the agent has to start a new process after this one has exited.
+    bool hand_over(const NamesSetup& setup) {
+        NamesSetup upgraded = server_->setup();
+        upgraded.program = setup.program;
+        if (!setup.takes_over || !(upgraded == setup)) {
+            return false;
+        }
+        const NamesHandover handover{
+            setup, lock_, server_->stop_reading(), journal_.messages(), server_->follows()
+        };
+        if (const auto started = start_names_successor(agent_pid_, directory_, handover);
+            !started) {
+            std::fprintf(stderr, "name server: %s\n", started.error().message.c_str());
+            return false;
+        }
+        has_handed_over_ = true;
+        reactor_.unwatch(listener_, listener_watch_);
+        ::close(listener_);
+        ::close(lock_);
+        // The agent then connects to the successor.
+        reactor_.post([this] {
+            if (agent_) {
+                std::exchange(agent_, nullptr)->close();
+            }
+            fail_remote_queries();
+        });
+        wait_for_agent();
+        return true;
+    }
+
     void set_up(NamesSetup setup) {
         reactor_.cancel(std::exchange(leave_timer_, 0));
         if (server_ && !(server_->setup() == setup)) {
-            // The agent starts a new process after this one exits.
-            end();
+            if (!hand_over(setup)) {
+                end();
+            }
             return;
         }
         if (!server_) {
-            server_ = std::make_unique<NameServer>(
-                reactor_,
-                std::move(setup),
-                NameServer::Handlers{
-                    .follow =
-                        [this] {
-                            FromNames message;
-                            message.follow = true;
-                            send(message);
-                        },
-                    .query_region = [this](
-                                        const dns::Zone::Foreign& service, auto done
-                                    ) { query_remote_service(service, std::move(done)); }
-                }
-            );
+            create_server(std::move(setup));
             ready_ = server_->open();
         }
         server_->on_agent_connected();
@@ -219,7 +286,13 @@ private:
         report_timer_ = reactor_.run_at(io::now() + kCountsEvery, [this] { report(); });
     }
 
+    const std::string directory_;
+    const int lock_;
     const int listener_;
+    io::peer::Reactor::WatchId listener_watch_{0};
+    pid_t agent_pid_{0};
+    NamesJournal journal_;
+    bool has_handed_over_{false};
     std::promise<void> ended_;
     bool ending_{false};
     std::unique_ptr<NameServer> server_;
@@ -247,7 +320,9 @@ int run_names_process(const std::string& directory) {
         return complain(directory.c_str());
     }
     // The lock ensures that the previous process has released its ports.
-    const int lock = ::open("lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    const std::optional<NamesHandover> inherited = inherited_names();
+    const int lock = inherited ? static_cast<int>(inherited->lock)
+                               : ::open("lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (lock < 0 || ::flock(lock, LOCK_EX | LOCK_NB) != 0) {
         return errno == EWOULDBLOCK ? 0 : complain("lock");
     }
@@ -262,9 +337,14 @@ int run_names_process(const std::string& directory) {
         ::listen(listener, 8) != 0) {
         return complain(kNamesSocket);
     }
-    const auto process = std::make_shared<NamesProcess>(listener);
-    process->run();
-    ::unlink(kNamesSocket);
+    std::error_code ignored;
+    const auto process = std::make_shared<NamesProcess>(
+        std::filesystem::current_path(ignored).string(), lock, listener
+    );
+    process->run(inherited);
+    if (!process->has_handed_over()) {
+        ::unlink(kNamesSocket);
+    }
     // Skip destructors, because reactor threads may still hold a reference.
     std::fflush(stderr);
     ::_exit(0);

@@ -1,7 +1,7 @@
 #pragma once
 // Messages between an agent and its DNS process (name_server.h). Each message sets one member. A
-// process from a different build exits on setup, so ToNames::setup and NamesSetup::program must
-// keep their field numbers.
+// process from a different build hands over on setup (names_handover.h), so all fields must keep
+// their numbers.
 
 #include "base/codec.h"
 #include "base/fields.h"
@@ -30,6 +30,8 @@ struct NamesSetup {
     Duration ttl;
     Duration max_stale;
     bool all_namespaces{};
+    /// The agent's program can take over from a running DNS process. Version 0.2.0 cannot.
+    bool takes_over{};
     NL_FIELDS(
         NamesSetup,
         (1, program),
@@ -42,7 +44,8 @@ struct NamesSetup {
         (8, recursors),
         (9, ttl),
         (10, max_stale),
-        (11, all_namespaces)
+        (11, all_namespaces),
+        (12, takes_over)
     )
 };
 

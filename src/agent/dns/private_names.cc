@@ -35,17 +35,8 @@ Result<void> NameServer::set_network(const NamesNetwork& update) {
     router_.address = dns::address_bytes(update.address);
     NL_TRY(const io::UniqueFd fd, io::open_net_namespace(io::router_path()));
     return io::in_net_namespace(fd.get(), [&]() -> Result<void> {
-        NL_TRY(
-            router_.listener,
-            io::DnsListener::open(
-                reactor_,
-                update.address + ":53",
-                [this](BytesView message, const io::DnsClient& client) {
-                    return serve(router_, message, client);
-                }
-            )
-        );
-        return {};
+        const std::string address = update.address + ":53";
+        return open_listener(router_, address, fmt::format("{} in {}", address, router_inode_));
     });
 }
 

@@ -87,8 +87,6 @@ constexpr int kPortTriesMax = 16;
 struct Sockets {
     int udp;
     int tcp;
-    /// The address that both sockets are bound to.
-    SocketAddress at;
 };
 
 Result<Sockets> bind_both(SocketAddress at, const std::string& name) {
@@ -99,7 +97,7 @@ Result<Sockets> bind_both(SocketAddress at, const std::string& name) {
         ::close(udp);
         return std::unexpected(tcp.error());
     }
-    return Sockets{udp, *tcp, at};
+    return Sockets{udp, *tcp};
 }
 
 /// State shared by both transports. It lives as long as either is watched.
@@ -443,8 +441,7 @@ public:
     ~DnsListenerImpl() override {
         shared_->reactor.run_and_wait([this] {
             shared_->stopped = true;
-            shared_->reactor.unwatch(datagrams_->fd(), udp_watch_);
-            shared_->reactor.unwatch(streams_->fd(), tcp_watch_);
+            unwatch();
             streams_->close_all();
             // The handler's captures may be destroyed along with this listener.
             shared_->handler = [](BytesView, const DnsClient&) { return BytesView(); };
@@ -457,6 +454,11 @@ public:
         return udp_watch_ != 0 && tcp_watch_ != 0;
     }
 
+    DnsSockets stop_reading() override {
+        unwatch();
+        return {datagrams_->fd(), streams_->fd()};
+    }
+
     void answer(const DnsClient& client, BytesView message) override {
         if (client.connection == 0) {
             datagrams_->send(client.address, message);
@@ -467,6 +469,15 @@ public:
     std::string address() const override { return address_; }
 
 private:
+    void unwatch() {
+        if (udp_watch_ != 0) {
+            shared_->reactor.unwatch(datagrams_->fd(), std::exchange(udp_watch_, 0));
+        }
+        if (tcp_watch_ != 0) {
+            shared_->reactor.unwatch(streams_->fd(), std::exchange(tcp_watch_, 0));
+        }
+    }
+
     std::shared_ptr<Shared> shared_;
     std::shared_ptr<Datagrams> datagrams_;
     std::shared_ptr<Streams> streams_;
@@ -490,11 +501,15 @@ Result<std::unique_ptr<DnsListener>> DnsListener::open(
         bound = bind_both(found->front(), address);
     }
     NL_TRY(const Sockets sockets, std::move(bound));
+    return adopt(reactor, {sockets.udp, sockets.tcp}, std::move(handler));
+}
+
+Result<std::unique_ptr<DnsListener>> DnsListener::adopt(
+    peer::Reactor& reactor, DnsSockets sockets, Handler handler
+) {
+    const std::string address = peer::to_text(address_of(sockets.udp));
     auto out = std::make_unique<DnsListenerImpl>(
-        std::make_shared<Shared>(reactor, std::move(handler)),
-        sockets.udp,
-        sockets.tcp,
-        peer::to_text(sockets.at)
+        std::make_shared<Shared>(reactor, std::move(handler)), sockets.udp, sockets.tcp, address
     );
     if (!out->watch()) {
         return fail(

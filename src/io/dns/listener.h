@@ -32,6 +32,11 @@ struct DnsClient {
     std::uint64_t connection{0};
 };
 
+struct DnsSockets {
+    int udp{-1};
+    int tcp{-1};
+};
+
 class DnsListener {
 public:
     /// Returns the response, which must stay valid until the next call, or an empty view to respond
@@ -44,7 +49,15 @@ public:
     static Result<std::unique_ptr<DnsListener>> open(
         peer::Reactor& reactor, const std::string& address, Handler handler
     );
+    /// Takes ownership of the sockets of another process's listener. Errors: Unavailable.
+    static Result<std::unique_ptr<DnsListener>> adopt(
+        peer::Reactor& reactor, DnsSockets sockets, Handler handler
+    );
     virtual ~DnsListener() = default;
+
+    /// Stops reading new queries and connections, and returns the sockets, which it still owns.
+    /// Deferred responses are still sent. Call on the reactor's thread.
+    virtual DnsSockets stop_reading() = 0;
 
     /// Sends a deferred response, or drops it if the client has disconnected or is not reading.
     /// Call on the reactor's thread.

@@ -69,7 +69,8 @@ Result<void> NodeDns::open(drivers::NetworkManager& network) {
              .recursors = settings.recursors,
              .ttl = settings.ttl,
              .max_stale = settings.max_stale,
-             .all_namespaces = settings.all_namespaces.value_or(!setup_->options.acl)},
+             .all_namespaces = settings.all_namespaces.value_or(!setup_->options.acl),
+             .takes_over = true},
         .on_connected = [this] { loop_->post([this] { tell_all(); }); },
         .on_follow = [this] { loop_->post([this] { follow_services(); }); },
         .on_remote_query = [this](NamesForeign wanted) { query_region(std::move(wanted)); }
