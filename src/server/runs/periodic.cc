@@ -6,6 +6,8 @@
 #include "server/nodes/node_evals.h"
 #include "state/commands/eval.h"
 #include "state/commands/job.h"
+#include "state/features.h"
+#include "state/launch_times.h"
 #include "state/queries/sentinel.h"
 
 #include <fmt/format.h>
@@ -263,10 +265,18 @@ void Periodic::changed(
     forget(key);
     const auto job = snapshot.job(ns, job_id);
     if (job != nullptr && is_launched(*job)) {
-        WallTime after{job->submit_time};
+        latest_wall_ = std::max(latest_wall_, wall);
+        // Times in the far future come from a clock that was ahead, and are discarded.
+        const WallTime submitted{job->submit_time};
+        WallTime after = state::is_in_far_future(submitted, wall) ? WallTime{} : submitted;
         if (const auto* launched = snapshot.periodic_launch(ns, job_id)) {
-            after = std::max(after, launched->launch);
+            const bool is_discarded =
+                state::is_in_far_future(launched->launch, wall) &&
+                state::feature_level(snapshot) >= state::kLevelOfCorrectedLaunches;
+            after = is_discarded ? WallTime{} : std::max(after, launched->launch);
+            latest_wall_ = std::max(latest_wall_, after);
         }
+        after = after.is_zero() && !submitted.is_zero() ? wall : after;
         auto launches = Launches::of(*job->periodic, zones_.get());
         // A job that this server cannot launch (a zone only another's database has) is left alone.
         const auto at = launches ? launches->due(after, wall) : std::nullopt;
@@ -284,6 +294,11 @@ std::vector<state::Command> Periodic::tick(
     std::vector<state::Command> commands;
     if (now < due_) {
         return commands;
+    }
+    // Below the level that discards them, launches in the future are looked at until it rises.
+    if (state::is_in_far_future(latest_wall_, wall)) {
+        latest_wall_ = wall;
+        rebuild(snapshot, now, wall);
     }
     while (!proposed_.empty() && proposed_.begin()->first + kProposeAgain <= now) {
         const Key key = proposed_.begin()->second;

@@ -89,6 +89,8 @@ private:
     /// Proposed and not yet seen.
     std::set<std::pair<Instant, Key>> proposed_;
     Instant due_ = Instant::max();
+    /// The latest time from which a launch was computed.
+    WallTime latest_wall_;
 };
 
 /// Whether the job is a template that is launched, by the calendar or after other jobs.

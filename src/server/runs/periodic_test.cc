@@ -5,6 +5,8 @@
 
 #include "server/testing/cluster.h"
 #include "state/commands/job.h"
+#include "state/commands/settings.h"
+#include "state/features.h"
 
 #include <gtest/gtest.h>
 
@@ -215,6 +217,19 @@ TEST(PeriodicDuty, ACalendarSetBackRepeatsNothing) {
     cluster.advance(seconds(160));
     EXPECT_EQ(launches(cluster, "cron"), (Times{60, 120, 180}));
     EXPECT_EQ(runs(cluster, "cron"), 3U);
+}
+
+TEST(PeriodicDuty, AClockThatWasFarAheadSuspendsNothing) {
+    Cluster cluster;
+    begin(cluster);
+    const state::commands::ClusterMetaSet raise{.feature_level = state::kFeatureLevel};
+    ASSERT_TRUE(cluster.command(raise));
+    cluster.run_job(periodic("cron", "* * * * *"));
+    cluster.wall = cluster.wall + hours(24);
+    cluster.advance(seconds(70));
+    cluster.wall = cluster.wall - hours(24);
+    cluster.advance(seconds(120));
+    EXPECT_EQ(launches(cluster, "cron"), (Times{120, 180, 86'400, 86'460}));
 }
 
 TEST(PeriodicDuty, NoOverlapWhereItIsProhibited) {

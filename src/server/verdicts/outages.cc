@@ -8,6 +8,8 @@
 #include "server/nodes/connection_events.h"
 #include "server/operations/operation_list.h"
 #include "server/verdicts/evidence.h"
+#include "state/features.h"
+#include "state/launch_times.h"
 #include "state/queries/instances.h"
 #include "state/queries/network.h"
 #include "state/queries/network_callers.h"
@@ -21,6 +23,8 @@ namespace nl::server {
 namespace {
 
 constexpr std::size_t kLinkPartnersNamedMax = 5;
+/// The clocks of two leaders may differ by this much without a report.
+constexpr Duration kClockSkewMax = minutes(2);
 
 // clang-format off
 constexpr verdicts::StatusRule kNoInstanceRule{
@@ -33,6 +37,8 @@ constexpr verdicts::StatusRule kBrokenLinkRule{
     "link-broken", "disconnected", "{what}", "Allow UDP port {argument} between these machines. More: nomad-lite network status {node}"};
 constexpr verdicts::StatusRule kStalledRule{
     "operation-stalled", "waiting", "{what}", "It continues by itself once the cause is gone. To cancel it: {argument}"};
+constexpr verdicts::StatusRule kSuspendedRule{
+    "launch-in-future", "waiting", "{what}", "Check the clocks of the servers. {argument}"};
 constexpr verdicts::StatusRule kRetryingRule{"operation-retrying", "waiting", "{what}"};
 // clang-format on
 
@@ -179,6 +185,31 @@ std::optional<verdicts::Evidence> out_of_contact(
     return out;
 }
 
+std::optional<model::Verdict> suspended_schedule(
+    const state::Snapshot& snapshot, const model::Job& job, WallTime now
+) {
+    const auto* last = job.periodic && job.periodic->enabled && !job.stop
+                           ? snapshot.periodic_launch(job.namespace_, job.id)
+                           : nullptr;
+    if (last == nullptr || last->launch <= now + kClockSkewMax) {
+        return std::nullopt;
+    }
+    const bool is_far = state::is_in_far_future(last->launch, now);
+    if (is_far && state::feature_level(snapshot) >= state::kLevelOfCorrectedLaunches) {
+        return std::nullopt;
+    }
+    verdicts::Evidence evidence{
+        .what = fmt::format(
+            "it is not launched before {}, because a clock that was ahead recorded that launch",
+            to_rfc3339(last->launch)
+        ),
+        .until = last->launch - kClockSkewMax
+    };
+    evidence.hint.argument = is_far ? fmt::format("To resume it, {}.", state::kRaiseLevelAdvice)
+                                    : "The schedule resumes by itself at that time.";
+    return verdict_of(kSuspendedRule, evidence, {job.namespace_, job.id});
+}
+
 }  // namespace
 
 const model::TaskGroup* group_without_instance(
@@ -240,6 +271,9 @@ model::Verdict with_outages(
 ) {
     if (verdict.problem) {
         return verdict;
+    }
+    if (auto suspended = suspended_schedule(snapshot, job, now)) {
+        return std::move(*suspended);
     }
     if (auto cut_off = cut_off_verdict(snapshot, job)) {
         return std::move(*cut_off);

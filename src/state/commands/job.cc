@@ -7,6 +7,7 @@
 #include "state/commands/apply_job.h"
 #include "state/commands/array_changes.h"
 #include "state/commands/job_amendment.h"
+#include "state/launch_times.h"
 
 #include <algorithm>
 #include <array>
@@ -539,7 +540,9 @@ Result<void> apply(Applying& a, const PeriodicLaunchUpsert& command) {
     const Slot slot = table.slot_of<LaunchById>({row.namespace_, row.job_id, {}});
     const PeriodicLaunch* known = slot == kNoSlot ? nullptr : table.at(slot);
     const bool follows = row.followed != Index{};
-    const bool is_done = known != nullptr &&
+    const bool corrects = known != nullptr && !follows && is_in_far_future(known->launch, a.time()) &&
+                          feature_level(a.tables()) >= kLevelOfCorrectedLaunches;
+    const bool is_done = known != nullptr && !corrects &&
                          (follows ? known->followed >= row.followed : known->launch >= row.launch);
     if (is_done || find_job(a, row.namespace_, row.job_id) == nullptr) {
         return {};
