@@ -7,10 +7,12 @@
 #include "api/images/stored_images.h"
 #include "api/jobs/change_mode_default.h"
 #include "api/jobs/job_cycles.h"
+#include "api/jobs/nomad_clients.h"
 #include "api/jobs/vault_use.h"
 #include "api/regions/elsewhere.h"
 #include "api/status.h"
 #include "api/volumes/job_volumes.h"
+#include "base/value_access.h"
 #include "jobspec/canonicalize.h"
 #include "jobspec/driver_options.h"
 #include "jobspec/publish_options.h"
@@ -185,7 +187,19 @@ std::expected<Intake, Response> take_job(
     if (body.job.as_map() == nullptr) {
         return std::unexpected(text_response(400, "Job must be specified"));
     }
-    auto spec = wire::from_value<model::JobSpec>(body.job);
+    Value completed;
+    std::vector<std::string> client_warnings;
+    if (context.state && purpose == IntakeFor::Registration && is_from_nomad_library(request) &&
+        !request.path.ends_with("/jobs/parse")) {
+        const std::string ns = first_of(
+            {text_param(request, "namespace"), body.namespace_, text_at(body.job, {"Namespace"}), "default"}
+        );
+        if (const auto stored = context.state.job(ns, text_at(body.job, {"ID"}))) {
+            completed = body.job;
+            client_warnings = keep_dropped_fields(completed, *stored);
+        }
+    }
+    auto spec = wire::from_value<model::JobSpec>(completed.is_null() ? body.job : completed);
     if (!spec) {
         // Go names the whole way to a field, and the job is one of the request's own.
         constexpr std::string_view kOfJob = "Go struct field Job.";
@@ -295,6 +309,7 @@ std::expected<Intake, Response> take_job(
             ));
         }
     }
+    std::ranges::move(client_warnings, std::back_inserter(found.warnings));
     out.errors = std::move(found.errors);
     if (context.state && count_network_groups(out.job) > 0 &&
         !state::has_private_network(context.state)) {
@@ -434,13 +449,13 @@ Result<void> check_registration(
     }
     if (comes_after_others(job) && !state::workflows_have_runs(context.state)) {
         problems.push_back(fmt::format(
-            "job \"{}\" is a workflow or has dependencies, which not all servers support; upgrade them first",
-            job.id
+            "job \"{}\" is a workflow or has dependencies, which not all servers support; {}",
+            job.id, state::kRaiseLevelAdvice
         ));
     }
     if (job.gang && !state::has_queue_controls(context.state)) {
         problems.push_back(fmt::format(
-            "job \"{}\" is a gang, which not all servers support; upgrade them first", job.id
+            "job \"{}\" is a gang, which not all servers support; {}", job.id, state::kRaiseLevelAdvice
         ));
     }
     if (auto text = dependency_cycle(job, context.state); !text.empty()) {
@@ -448,12 +463,12 @@ Result<void> check_registration(
     }
     if (server::uses_rollouts(job) && !state::has_rollouts(context.state)) {
         problems.push_back(fmt::format(
-            "job \"{}\" uses change_mode \"rollout\", which not all servers support; upgrade them first",
-            job.id
+            "job \"{}\" uses change_mode \"rollout\", which not all servers support; {}",
+            job.id, state::kRaiseLevelAdvice
         ));
     }
     if (std::ranges::any_of(job.task_groups, jobspec::has_publish_options) && !state::has_publish_options(context.state)) {
-        problems.push_back(fmt::format("job \"{}\" sets options in a publish block, which not all servers support; upgrade them first", job.id));
+        problems.push_back(fmt::format("job \"{}\" sets options in a publish block, which not all servers support; {}", job.id, state::kRaiseLevelAdvice));
     }
     if (std::ranges::any_of(job.task_groups, jobspec::has_forwarding_options) &&
         !state::has_forwarding_options(context.state)) {
@@ -466,7 +481,7 @@ Result<void> check_registration(
     }
     if (is_published(job) && !state::has_publishing(context.state)) {
         problems.push_back(fmt::format(
-            "job \"{}\" publishes a service, which not all servers support; upgrade them first", job.id
+            "job \"{}\" publishes a service, which not all servers support; {}", job.id, state::kRaiseLevelAdvice
         ));
     }
     if (server::is_backup_job(job)) {

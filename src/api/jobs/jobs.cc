@@ -3,6 +3,7 @@
 #include "api/handling/json_text.h"
 #include "api/handling/listing.h"
 #include "api/handling/reading.h"
+#include "api/jobs/nomad_clients.h"
 #include "api/routes.h"
 #include "api/status.h"
 #include "jobspec/diff/diff.h"
@@ -308,8 +309,11 @@ Outcome submission(const Request& request, const PathValues& path, const Context
         context,
         [ns = namespace_of(request),
          id = path[0],
+         is_nomad = is_from_nomad_library(request),
          version](const Context& c, const ReadOptions&) -> Result<Look> {
-            const auto* found = c.state.job_submission(ns, id, version);
+            const auto readable =
+                is_nomad ? source_for_nomad_start(c.state, ns, id, version) : std::nullopt;
+            const auto* found = readable ? &*readable : c.state.job_submission(ns, id, version);
             if (found == nullptr) {
                 return missing(c, TableId::JobSubmissions, "job source not found");
             }

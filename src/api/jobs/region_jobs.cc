@@ -183,8 +183,9 @@ Result<void> check_reach(const Context& context, const model::RegionJob& row) {
     if (!state::has_region_jobs(context.state)) {
         return fail(
             ErrorCode::Internal,
-            "not all servers in region \"{}\" support multiregion jobs; upgrade them first",
-            context.agent->region
+            "not all servers in region \"{}\" support multiregion jobs; {}",
+            context.agent->region,
+            state::kRaiseLevelAdvice
         );
     }
     // The remaining rules protect other regions.
