@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { bytes, dayAndTime, duration, exact, launchOf, megabytes, relative, time } from './format';
+import { backupName, bytes, dayAndTime, duration, exact, launchOf, megabytes, relative, time } from './format';
 
 test('sizes', () => {
   expect([0, 64, 1024, 1536, 10_000_000].map(megabytes)).toEqual(['0 MB', '64 MB', '1 GB', '1.5 GB', '9.5 TB']);
@@ -33,4 +33,9 @@ test('a run is named by its time', () => {
   expect(dayAndTime(launch?.at ?? 0, 'utc')).toBe('Tue 22 Dec, 02:30 UTC');
   expect(launchOf('resize/dispatch-1797906600-1a2b3c4d')?.parent).toBe('resize');
   expect(launchOf('periodic-1797906600')).toBeUndefined();
+});
+
+test('the jobs of backups have readable names', () => {
+  const ids = ['backup.host.db@20261230-0200-1a2b', 'backup.csi.files@restore-1a2b', 'backup.mine'];
+  expect(ids.map(backupName)).toEqual(['Backup of db', 'Restore of files', 'backup.mine']);
 });

@@ -81,3 +81,17 @@ export function launchOf(id: string): { parent: string; at: number } | undefined
   const found = /^(.+)\/(?:periodic|dispatch)-(\d{9,11})(?:-[^/]*)?$/.exec(id);
   return found ? { parent: found[1] ?? '', at: Number(found[2]) * 1000 } : undefined;
 }
+
+const BACKUP_ACTIONS: Record<string, string> = {
+  verify: 'Backup check',
+  list: 'Backup listing',
+  restore: 'Restore',
+  archive: 'Log archive',
+  test: 'Restore test',
+};
+
+/** Names a job that the servers generate for a volume, such as `backup.host.db@verify-1a2b`. Returns other IDs as is. */
+export function backupName(id: string): string {
+  const found = /^backup\.(?:host|csi)\.([^@]+)@([a-z]*)/.exec(id);
+  return found ? `${BACKUP_ACTIONS[found[2] ?? ''] ?? 'Backup'} of ${found[1]}` : id;
+}

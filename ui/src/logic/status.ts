@@ -185,6 +185,11 @@ export function allocStatus(alloc: AllocLike): Status {
       return status('failed', 'bad', named || alloc.ClientDescription);
     case 'complete':
       return status(alloc.DesiredStatus === 'run' ? 'complete' : 'stopped', 'off');
+    // The description of these two is the last one that the node sent.
+    case 'lost':
+      return status('lost', ALLOC_TONES.lost ?? 'wait', 'its node went down');
+    case 'unknown':
+      return status('unknown', ALLOC_TONES.unknown ?? 'wait', 'its node is disconnected');
     default:
       return status(alloc.ClientStatus, ALLOC_TONES[alloc.ClientStatus] ?? 'wait', alloc.ClientDescription);
   }

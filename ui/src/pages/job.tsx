@@ -172,7 +172,7 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
 
   return (
     <Page
-      title={data.ParentID ? jobName(data.ID) : data.Name}
+      title={data.ParentID || data.Name === data.ID ? jobName(data.ID) : data.Name}
       below={
         <>
           {row && <StatusText status={row.status} />}

@@ -7,7 +7,7 @@ import type { NodePool, Use } from '../data/types';
 import { useOverview, useUsage } from '../data/verdicts';
 import { Age } from '../frame';
 import { href, namespace, param, setParams } from '../location';
-import { plural, time } from '../logic/format';
+import { backupName, plural, time } from '../logic/format';
 import { allOf, isFilter, searchFilter } from '../logic/order';
 import { children, tally } from '../logic/status';
 import { CountBar, type Share } from '../parts/bar';
@@ -54,7 +54,7 @@ function columnsOf(severalNamespaces: boolean, uses: Map<string, Use>): Column<J
       id: 'name',
       title: 'Name',
       width: '16%',
-      cell: ({ job }) => <a href={href(to.job(job.ID, job.Namespace))}>{job.Name}</a>,
+      cell: ({ job }) => <a href={href(to.job(job.ID, job.Namespace))}>{backupName(job.Name)}</a>,
       sort: ({ job }) => job.Name,
     },
     {

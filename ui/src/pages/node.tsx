@@ -266,10 +266,11 @@ function NodeCapacity({
   }
   const { Total: total, Reserved: reserved } = usage;
   const memory = host?.Memory ? host.Memory.Used / MIB : undefined;
+  const disk = host?.AllocDirStats ? host.AllocDirStats.Used / MIB : undefined;
   const bars = [
     { name: 'CPU', total: total.CPU, reserved: reserved.CPU, used: host?.CPUTicksConsumed, format: megahertz },
     { name: 'Memory', total: total.MemoryMB, reserved: reserved.MemoryMB, used: memory, format: megabytes },
-    { name: 'Disk', total: total.DiskMB, reserved: reserved.DiskMB, used: undefined, format: megabytes },
+    { name: 'Disk', total: total.DiskMB, reserved: reserved.DiskMB, used: disk, format: megabytes },
   ];
   return (
     <Section title="Capacity" aside="reserved for allocations">
@@ -279,6 +280,9 @@ function NodeCapacity({
             <dt>
               {one.name}
               {one.used !== undefined && <span class="dim">, {one.format(one.used)} used now</span>}
+              {one.name === 'Disk' && host?.AllocDirStats && (
+                <span class="dim"> ({Math.round(host.AllocDirStats.UsedPercent)}% full)</span>
+              )}
             </dt>
             <dd>
               <UsageBar name={one.name} total={one.total} reserved={one.reserved} format={one.format} />

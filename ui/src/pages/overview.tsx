@@ -14,7 +14,7 @@ import { Action, Empty, jobName, StatusText, Time } from '../parts/small';
 import { type Column, Table } from '../parts/table';
 import { to } from '../router';
 import { LastRuns } from './overview/last_runs';
-import { ProblemList, serverProblems } from './overview/problems';
+import { lostLeader, ProblemList } from './overview/problems';
 import { ResourceUsage } from './overview/resource_usage';
 import { NodeLink } from './shared/node_link';
 import { usageColumns } from './shared/usage';
@@ -55,9 +55,11 @@ function Cluster() {
       </Page>
     );
   }
-  const servers = serverProblems(health.data, leaderless.value);
-  const problems = [...servers, ...(data.Problems ?? [])];
-  const count = servers.length + data.ProblemsTotal;
+  const listed = data.Problems ?? [];
+  const unlisted =
+    leaderless.value && !listed.some((one) => one.Kind === 'cluster') ? [lostLeader(leaderless.value)] : [];
+  const problems = [...unlisted, ...listed];
+  const count = unlisted.length + data.ProblemsTotal;
   const [jobs, nodes, ready] = [sum(data.Jobs), sum(data.Nodes), data.Nodes?.ready ?? 0];
   const spare = leaderless.value ? 0 : health.data?.FailureTolerance;
   return (

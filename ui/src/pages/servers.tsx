@@ -30,6 +30,13 @@ function statusOf(one: ServerHealth): Status {
       };
 }
 
+/** A server's `Version` is that of Nomad's API. The member's tag has the program's own. */
+function OwnVersion({ server }: { server: ServerHealth }) {
+  const { canRead } = usePermissions();
+  const { data } = useRead<ServerMembersResponse>(canRead('node:read') ? '/v1/agent/members' : '', {}, {});
+  return <>{data?.Members?.find((one) => one.Name === server.Name)?.Tags?.nomad_lite}</>;
+}
+
 const COLUMNS: Column<ServerHealth>[] = [
   {
     id: 'name',
@@ -52,7 +59,7 @@ const COLUMNS: Column<ServerHealth>[] = [
     width: '100px',
     cell: (one) => (one.Leader || leaderless.value ? '' : one.LastContact),
   },
-  { id: 'version', title: 'Version', width: '76px', cell: (one) => one.Version },
+  { id: 'version', title: 'Version', width: '76px', cell: (one) => <OwnVersion server={one} /> },
   {
     id: 'stable',
     title: 'Stable since',

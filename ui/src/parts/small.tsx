@@ -1,7 +1,7 @@
 // Small components for statuses, times, IDs and buttons.
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import { dayAndTime, exact, launchOf, relative, short } from '../logic/format';
+import { backupName, dayAndTime, exact, launchOf, relative, short } from '../logic/format';
 import type { Status } from '../logic/status';
 import { times } from '../settings';
 import { copyText } from './copy';
@@ -49,7 +49,7 @@ export const runTime = (at: number): string => dayAndTime(at, times.value === 'u
 /** Returns a child job's parent and launch time, or any other job's ID. */
 export function jobName(id: string): string {
   const launch = launchOf(id);
-  return launch ? `${launch.parent}, ${runTime(launch.at)}` : id;
+  return launch ? `${backupName(launch.parent)}, ${runTime(launch.at)}` : backupName(id);
 }
 
 /** Shows the first eight characters of an ID. A click copies the full ID. */

@@ -29,6 +29,7 @@ import { Rollouts } from './rollout';
 import { JobRuns } from './runs';
 import { Scaling } from './scaling';
 import { Updating } from './updating';
+import { hasRoutes, Urls } from './urls';
 
 const RunView = lazyPart(() => import('../shared/runs/run_view'));
 const USAGE_MS = 5000;
@@ -93,6 +94,7 @@ export default function JobOverview(props: JobTabProps) {
           ))}
         </div>
       ) : null}
+      {hasRoutes(job) && <Urls job={job} />}
       {reasons}
       {steps}
       {!only && (

@@ -4,7 +4,7 @@ import { api } from '../../data/client';
 import { planJob } from '../../data/job_text';
 import { useRead } from '../../data/read';
 import type { Deployment, Job, JobDiff } from '../../data/types';
-import { needsPromotion, versionBefore } from '../../logic/deployment';
+import { needsPromotion, rollbackTarget, versionBefore } from '../../logic/deployment';
 import { diffLines } from '../../logic/editing/diff';
 import { time } from '../../logic/format';
 import { ask } from '../../parts/dialog';
@@ -65,11 +65,11 @@ export async function askToRevert(version: Job, title: string, action: string): 
   return !!(await ask({ title, effect, action }));
 }
 
-/** Fails the active deployment, if any, and reverts to the last stable version. */
+/** Fails the active deployment, if any, and reverts like `job rollback`. */
 export async function rollBack(job: Named): Promise<void> {
-  const before = versionBefore((await read<VersionsResponse>(job, 'versions')).Versions);
+  const before = rollbackTarget((await read<VersionsResponse>(job, 'versions')).Versions);
   if (!before) {
-    notify({ tone: 'off', text: `${job.ID} has no earlier version to roll back to` });
+    notify({ tone: 'off', text: `${job.ID} has no earlier healthy version to roll back to` });
     return;
   }
   if (!(await askToRevert(before, `Roll ${job.ID} back to version ${before.Version}?`, 'Roll back'))) return;

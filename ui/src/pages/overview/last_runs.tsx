@@ -1,7 +1,7 @@
 // A 24-hour timeline for each batch job, with a mark for each run.
 import type { RunStrip } from '../../data/types';
 import { href } from '../../location';
-import { duration, plural, time } from '../../logic/format';
+import { backupName, duration, plural, time } from '../../logic/format';
 import { runTone } from '../../logic/status';
 import { StatusIcon } from '../../parts/icon';
 import { Section } from '../../parts/page';
@@ -27,7 +27,7 @@ export function LastRuns({ strips }: { strips: RunStrip[] }) {
       <ul class="strips">
         {strips.slice(0, STRIPS_SHOWN).map(({ ID, Namespace, Name, Total, Failed, Runs }) => (
           <li key={`${Namespace} ${ID}`}>
-            <a href={href(to.job(ID, Namespace))}>{Name}</a>
+            <a href={href(to.job(ID, Namespace))}>{backupName(Name)}</a>
             <span class="strip">
               {Runs?.map((run) => {
                 const from = time(run.StartTime || run.SubmitTime);

@@ -1,5 +1,5 @@
 // Lists problems by severity, each with its reason, last error and hint.
-import type { OperatorHealthReply, Subject, Verdict } from '../../data/types';
+import type { Subject, Verdict } from '../../data/types';
 import { href } from '../../location';
 import { time } from '../../logic/format';
 import type { Tone } from '../../logic/status';
@@ -9,32 +9,20 @@ import { Help, LastError, stepOf, targetOf } from '../shared/verdict';
 
 const PROBLEMS_MAX = 30;
 
-/**
- * Derives server problems in the page, because servers without a leader have stale data. `lost` is when the leader was
- * lost.
- */
-export function serverProblems(health: OperatorHealthReply | undefined, lost: number): Subject[] {
-  const problem = (Name: string, fields: Partial<Verdict>): Subject => ({
-    Kind: 'server',
-    Namespace: '',
-    ID: Name,
-    Name,
-    Verdict: { Tone: 'bad', ...fields } as Verdict,
-  });
-  const away = (health?.Servers ?? []).filter((one) => !one.Healthy);
-  const leader = problem('The cluster', {
-    Word: 'lost its leader',
-    Reason: 'writes and scheduling are unavailable',
-    Help: 'Start the servers that are down. A majority of the servers must be able to reach each other.',
-    Since: lost * 1e6,
-  });
-  const down = {
+/** Stands in for the servers' own report while the page only has data from before the leader was lost at `lost`. */
+export const lostLeader = (lost: number): Subject => ({
+  Kind: 'cluster',
+  Namespace: '',
+  ID: 'servers',
+  Name: 'servers',
+  Verdict: {
+    Tone: 'bad',
     Word: 'down',
-    Reason: 'the server is not responding',
-    Help: "Restart the server's agent, or check its network connection.",
-  };
-  return [...(lost ? [leader] : []), ...away.map((one) => problem(one.Name, down))];
-}
+    Reason: 'there is no leader, so writes and scheduling have stopped',
+    Help: 'Start the servers that are down. A majority of them must be able to reach each other.',
+    Since: lost * 1e6,
+  } as Verdict,
+});
 
 function ProblemItem({ subject }: { subject: Subject }) {
   const { Verdict: verdict, Namespace, Name, ID } = subject;

@@ -6,13 +6,16 @@ import './verdict.css';
 /** The pages of subjects that have none of their own. The list of nodes shows the private network's links. */
 const OVERVIEWS: Record<string, string> = {
   server: '/ui/servers',
+  cluster: '/ui/servers',
+  certificate: '/ui/servers',
+  backup: '/ui/storage',
   link: '/ui/clients',
   operation: '/ui/storage',
   volume: '/ui/storage',
 };
 
 export const targetOf = ({ Kind, ID, Namespace }: Subject): string =>
-  Kind === 'node' ? to.node(ID) : (OVERVIEWS[Kind] ?? to.job(ID, Namespace));
+  Kind === 'node' || Kind === 'machine' ? to.node(ID.replace(/\/.*/, '')) : (OVERVIEWS[Kind] ?? to.job(ID, Namespace));
 
 /** The link for a verdict's `Action`. */
 export function stepOf(
