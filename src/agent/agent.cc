@@ -485,6 +485,7 @@ Result<void> Agent::begin_client() {
     ClientHost::Options o;
     o.dev = options_.dev;
     o.strict = strict_hardening(c);
+    o.tries_settings = options_.settings && options_.settings->is_trying();
     o.acl = acl_enabled(c);
     o.publish_allocation_metrics = flag_option(c.telemetry, "publish_allocation_metrics", false);
     if (flag_option(c.telemetry, "include_alloc_metadata_in_metrics", false)) {

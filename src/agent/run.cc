@@ -4,6 +4,7 @@
 #include "agent/config/client_options.h"
 #include "agent/config/config_file.h"
 #include "agent/config/unused_settings.h"
+#include "agent/fatal_error.h"
 #include "agent/log_file.h"
 #include "agent/config/features/managed_settings.h"
 #include "agent/config/peer_roles.h"
@@ -367,7 +368,11 @@ int run_agent(const AgentArgs& args) {
     options.dev = args.dev;
     options.rpc_tls = *tls;
     options.http_tls = http_tls(config);
-    options.on_fatal = &stop_at_once;
+    const std::string data_dir = config.data_dir.value_or("");
+    options.on_fatal = [data_dir](const Error& error) {
+        store_fatal_error(data_dir, error.message);
+        stop_at_once(error);
+    };
     if (const std::string reason = stored_rejection(config); !reason.empty()) {
         options.config = config;
         return run_rejected(std::move(options), reason);
@@ -377,8 +382,10 @@ int run_agent(const AgentArgs& args) {
     });
     const auto agent = start_with_settings(std::move(options));
     if (!agent) {
+        store_fatal_error(data_dir, agent.error().message);
         return say(agent.error());
     }
+    clear_fatal_error(data_dir);
     say_started(config, **agent);
     std::ranges::move(unused_in(*files), std::back_inserter(warnings));
     for (const std::string& line : warnings) {

@@ -14,6 +14,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <utility>
 
 namespace nl::agent {
 namespace {
@@ -78,9 +79,10 @@ Result<void> SettingsSync::save(const ValueMap& wanted) const {
 
 Result<void> SettingsSync::start(const std::function<Result<void>(Config)>& start_agent) {
     auto config = combined(wanted_);
+    is_trying_ = wanted_ != working_;
     const Result<void> started =
         config ? start_agent(std::move(*config)) : std::unexpected(config.error());
-    if (wanted_ == working_) {
+    if (!std::exchange(is_trying_, false)) {
         NL_TRY_VOID(started);
     } else if (started) {
         working_ = wanted_;

@@ -29,6 +29,8 @@ public:
     /// Checks for new settings, and raises SIGHUP when it is time to restart. Call it regularly on
     /// one thread. `node` is null for an agent that is only a server.
     void poll(ApiPump& pump, const ClientHost* node);
+    /// Returns true while start() tries settings that have never worked.
+    bool is_trying() const { return is_trying_; }
     bool needs_restart() const { return needs_restart_; }
 
 private:
@@ -47,6 +49,7 @@ private:
     /// The settings that were current at startup, and the last ones with which the agent started.
     ValueMap wanted_;
     ValueMap working_;
+    bool is_trying_{false};
     std::atomic<bool> is_started_{false};
     std::atomic<bool> needs_restart_{false};
     std::optional<Instant> restart_at_;

@@ -14,8 +14,8 @@ constexpr std::size_t kSynopsisColumn = 24;
 constexpr std::size_t kHelpWidth = 92;
 
 // The most frequently used commands are listed first.
-constexpr std::array<std::string_view, 9> kCommon{
-    "deploy", "install", "run", "stop", "status", "alloc", "job", "node", "agent"
+constexpr std::array<std::string_view, 11> kCommon{
+    "deploy", "install", "top", "doctor", "run", "stop", "status", "alloc", "job", "node", "agent"
 };
 
 constexpr auto kGroups = std::to_array<std::pair<std::string_view, std::string_view>>({

@@ -120,7 +120,7 @@ Result<Bytes> single_entry_of(const state::Snapshot& restored, std::size_t entry
             return fail(
                 ErrorCode::FailedPrecondition,
                 "nothing was restored: a snapshot of more than {} bytes can be restored only after "
-                "all servers are upgraded",
+                "all servers are upgraded, and `nomad-lite cluster upgrade -finalize` has run",
                 entry_bytes_max
             );
         }

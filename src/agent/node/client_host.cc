@@ -126,7 +126,7 @@ Result<void> ClientHostImpl::open() {
     NL_TRY_VOID(io::make_directories(setup_.alloc_dir, 0711));
     NL_TRY(const env::BlobsLoaded loaded, open_local_state());
     NL_TRY_VOID(storage_.open());
-    NL_TRY(publisher_, Publisher::open(options.config.publish, setup_.state_dir + kBalancerDirectory, options.ask_api, kPortBindTimeout));
+    NL_TRY(publisher_, Publisher::open(options.config.publish, setup_.state_dir + kBalancerDirectory, options.ask_api, kPortBindTimeout, options.tries_settings));
     vault_ = std::make_unique<VaultHost>(
         options.vaults,
         VaultHost::Handlers{

@@ -40,6 +40,8 @@ public:
         bool acl{false};
         /// `hardening = "strict"`.
         bool strict{false};
+        /// The cluster settings are new, so the agent can still return to ones that work.
+        bool tries_settings{false};
         /// telemetry { publish_allocation_metrics }: measurements of every task.
         bool publish_allocation_metrics{false};
         /// With it, keys of metadata that become labels (empty: all); nothing: none do.

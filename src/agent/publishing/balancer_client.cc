@@ -1,6 +1,7 @@
 #include "agent/publishing/balancer_client.h"
 
 #include "agent/publishing/balancer_process.h"
+#include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
 #include "io/spawn.h"
@@ -15,14 +16,38 @@
 #include <utility>
 
 namespace nl::agent {
+namespace {
+
+constexpr Duration kBalancerRetryInterval = seconds(3);
+
+}  // namespace
 
 BalancerClient::BalancerClient(std::string directory, BalancerSetup setup)
     : directory_(std::move(directory)), setup_(std::move(setup)) {}
 
 Result<BalancerResponse> BalancerClient::start() {
     const std::lock_guard lock(mutex_);
-    NL_TRY(BalancerResponse response, spawn());
+    NL_TRY(BalancerResponse response, try_to_spawn());
     state_ = response.inherited;
+    return response;
+}
+
+std::optional<BalancerResponse> BalancerClient::take_restart() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(restart_, std::nullopt);
+}
+
+Result<BalancerResponse> BalancerClient::try_to_spawn() {
+    if (io::now() < retry_at_) {
+        return std::unexpected(start_error_);
+    }
+    auto response = spawn();
+    if (!response) {
+        start_error_ = response.error();
+        retry_at_ = io::now() + kBalancerRetryInterval;
+        // The retries do the waiting from now on, without holding the lock.
+        setup_.bind_timeout = {};
+    }
     return response;
 }
 
@@ -110,10 +135,11 @@ Result<BalancerResponse> BalancerClient::update(BalancerState changes) {
             return response;
         }
     }
-    NL_TRY(BalancerResponse response, spawn());
+    NL_TRY(BalancerResponse response, try_to_spawn());
     io::log_warn(
         "publish", "restarted the load balancer after a failure; see {}/balancer.log", directory_
     );
+    restart_ = response;
     return response;
 }
 

@@ -8,6 +8,7 @@
 #include <sys/types.h>
 
 #include <mutex>
+#include <optional>
 #include <string>
 
 namespace nl::agent {
@@ -16,8 +17,11 @@ class BalancerClient {
 public:
     BalancerClient(std::string directory, BalancerSetup setup);
 
-    /// Starts the load balancer process and returns its response to the setup. Errors: Unavailable.
+    /// Starts the load balancer process and returns its response to the setup. After a failure,
+    /// update() tries again every few seconds. Errors: Unavailable.
     Result<BalancerResponse> start();
+    /// Returns the response to the setup, once, if update() has started a process.
+    std::optional<BalancerResponse> take_restart();
     /// Sends state changes to the load balancer process, and restarts it with the latest state if
     /// it has failed. An empty update does only the latter. Errors: Unavailable.
     Result<BalancerResponse> update(BalancerState changes);
@@ -28,6 +32,7 @@ public:
 
 private:
     // These require the lock.
+    Result<BalancerResponse> try_to_spawn();
     Result<BalancerResponse> spawn();
     Result<BalancerResponse> call(const BalancerRequest& request);
     void reap();
@@ -38,6 +43,10 @@ private:
     BalancerState state_;
     LocalChannel channel_;
     pid_t pid_{0};
+    /// Why the last start failed, and when the next may be tried.
+    Error start_error_{};
+    Instant retry_at_;
+    std::optional<BalancerResponse> restart_;
 };
 
 }  // namespace nl::agent

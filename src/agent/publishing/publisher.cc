@@ -16,6 +16,9 @@ namespace nl::agent {
 namespace {
 
 constexpr Duration kBalancerCheckInterval = seconds(1);
+/// The first handshake with a node takes a few seconds.
+constexpr Duration kClearTextReportedAfter = seconds(10);
+constexpr std::size_t kClearTextNodesNamedMax = 5;
 
 }  // namespace
 
@@ -23,7 +26,8 @@ Result<std::unique_ptr<Publisher>> Publisher::open(
     const ValueMap& settings,
     const std::string& directory,
     CertificateWatch::Ask ask,
-    Duration bind_timeout
+    Duration bind_timeout,
+    bool must_listen
 ) {
     NL_TRY(PublishSettings read, publish_settings(settings));
     if (!read.is_on()) {
@@ -34,8 +38,13 @@ Result<std::unique_ptr<Publisher>> Publisher::open(
         new Publisher(std::move(read), directory, {settings, bind_timeout})
     );
     auto started = out->balancer_.start();
-    if (!started) {
+    if (!started && must_listen) {
         return fail(started.error().code, "client.publish: {}", started.error().message);
+    }
+    if (started) {
+        io::log_info("publish", "publishing services on {}", fmt::join(started->addresses, ", "));
+    } else {
+        started = BalancerResponse{};
     }
     out->addresses_ = std::move(started->addresses);
     out->certificates_in_use_ = std::move(started->certificates);
@@ -54,7 +63,6 @@ Result<std::unique_ptr<Publisher>> Publisher::open(
     } else {
         out->install_certificates({});
     }
-    io::log_info("publish", "publishing services on {}", fmt::join(out->addresses_, ", "));
     return out;
 }
 
@@ -72,6 +80,7 @@ Publisher::~Publisher() {
 }
 
 void Publisher::start(std::function<void()> attributes_changed) {
+    attributes_changed_ = attributes_changed;
     loop_.start();
     loop_.must_post([this] { check_balancer(); });
     if (certificates_) {
@@ -106,7 +115,73 @@ void Publisher::check_balancer() {
     }
     has_changed_ = has_changed_ || io::now() >= routes_.next_update();
     publish();
+    std::vector<model::NodeProblem> problems;
+    if (!response) {
+        problems.push_back(
+            {"load-balancer",
+             fmt::format(
+                 "The load balancer is not running, so this node publishes nothing: {}. Stop the "
+                 "program that uses the port, or change the publish settings. The agent tries "
+                 "again "
+                 "every few seconds.",
+                 response.error().message
+             ),
+             "sudo ss -ltnp",
+             true}
+        );
+    } else if (auto problem = clear_text_problem()) {
+        problems.push_back(std::move(*problem));
+    }
+    auto restart = balancer_.take_restart();
+    {
+        const std::lock_guard lock(mutex_);
+        problems_ = std::move(problems);
+        if (restart) {
+            addresses_ = std::move(restart->addresses);
+            certificates_in_use_ = std::move(restart->certificates);
+        }
+    }
+    if (restart) {
+        attributes_changed_();
+    }
     loop_.run_at(io::now() + kBalancerCheckInterval, [this] { check_balancer(); });
+}
+
+std::optional<model::NodeProblem> Publisher::clear_text_problem() {
+    std::set<std::string> nodes;
+    for (const routing::Entry& entry : table_->entries()) {
+        for (const routing::Target& target : entry.targets) {
+            if (!target.is_local && !target.is_private && nodes.size() < kClearTextNodesNamedMax) {
+                if (std::string name = tunnel_routes_.node_at(target.address); !name.empty()) {
+                    nodes.insert(std::move(name));
+                }
+            }
+        }
+    }
+    if (nodes.empty()) {
+        clear_text_since_.reset();
+        return std::nullopt;
+    }
+    clear_text_since_ = clear_text_since_.value_or(io::now());
+    if (io::now() < *clear_text_since_ + kClearTextReportedAfter) {
+        return std::nullopt;
+    }
+    return model::NodeProblem{
+        "clear-text",
+        fmt::format(
+            "The load balancer sends requests to {} unencrypted, because the private network does "
+            "not reach the instances there. Repair the link, or let that machine's firewall accept "
+            "connections from the interface nomad-net.",
+            fmt::join(nodes, ", ")
+        ),
+        "nomad-lite network status",
+        true
+    };
+}
+
+std::vector<model::NodeProblem> Publisher::problems() const {
+    const std::lock_guard lock(mutex_);
+    return problems_;
 }
 
 CertificateWatch::Uses Publisher::install_certificates(const CertificateSet& set) {
@@ -123,6 +198,10 @@ CertificateWatch::Uses Publisher::install_certificates(const CertificateSet& set
 }
 
 StringMap Publisher::attributes() const {
+    const std::lock_guard lock(mutex_);
+    if (addresses_.empty()) {
+        return {};
+    }
     const balancer::ProxyOptions& options = settings_.proxy;
     // The bound addresses are in the same order as the options.
     auto address = addresses_.begin();
@@ -148,7 +227,6 @@ StringMap Publisher::attributes() const {
             facts.addresses.emplace(host);
         }
     }
-    const std::lock_guard lock(mutex_);
     for (const auto& one : certificates_in_use_) {
         if (!one.source.starts_with(CertificateWatch::kFromVariable)) {
             for (const std::string& name : one.names) {

@@ -9,10 +9,12 @@
 #include "api/metrics.h"
 #include "client/services/published_services.h"
 #include "io/loop.h"
+#include "model/node_problems.h"
 #include "overlay/tunnel_routes.h"
 
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,12 +23,14 @@ namespace nl::agent {
 class Publisher {
 public:
     /// Creates the publisher from the client { publish } block. Returns null if nothing is to be
-    /// published. Errors: InvalidArgument, Unavailable (an address cannot be listened on).
+    /// published. If an address cannot be listened on, it retries and reports a problem, unless
+    /// `must_listen` is set. Errors: InvalidArgument, Unavailable.
     static Result<std::unique_ptr<Publisher>> open(
         const ValueMap& settings,
         const std::string& directory,
         CertificateWatch::Ask ask,
-        Duration bind_timeout
+        Duration bind_timeout,
+        bool must_listen
     );
     /// Calls stop().
     ~Publisher();
@@ -48,6 +52,8 @@ public:
     /// Returns node attributes: the ports per protocol, such as `nomad.publish.http` = "80,8080",
     /// and the data for certificate orders (acme/publishers.h).
     StringMap attributes() const;
+    /// Thread-safe.
+    std::vector<model::NodeProblem> problems() const;
 
 private:
     Publisher(PublishSettings settings, std::string directory, BalancerSetup setup);
@@ -56,14 +62,19 @@ private:
     void publish();
     /// Periodically restarts a failed process, and expires old instances.
     void check_balancer();
+    std::optional<model::NodeProblem> clear_text_problem();
     CertificateWatch::Uses install_certificates(const CertificateSet& set);
     void log_route_changes(const routing::Table& before, const routing::Table& after) const;
 
     PublishSettings settings_;
     mutable BalancerClient balancer_;
-    std::vector<std::string> addresses_;
+    std::function<void()> attributes_changed_;
+    /// Guards the next three members.
     mutable std::mutex mutex_;
-    /// The certificates that the load balancer uses. Guarded by `mutex_`.
+    /// Empty until the load balancer has started.
+    std::vector<std::string> addresses_;
+    std::vector<model::NodeProblem> problems_;
+    /// The certificates that the load balancer uses.
     CertificateWatch::Uses certificates_in_use_;
 
     // Accessed only on the loop.
@@ -75,6 +86,7 @@ private:
     bool is_complete_{false};
     bool has_changed_{false};
     bool is_balancer_up_{true};
+    std::optional<Instant> clear_text_since_;
     routing::Routes routes_;
     std::shared_ptr<const routing::Table> table_;
 

@@ -119,7 +119,7 @@ Result<void> match_feature_level(state::Store& restored, const state::Snapshot& 
         return fail(
             ErrorCode::FailedPrecondition,
             "nothing was restored: the snapshot uses feature level {} and this cluster only {}; "
-            "upgrade all servers to the version that saved it",
+            "upgrade all servers to the version that saved it, then run `nomad-lite cluster upgrade -finalize`",
             level,
             cluster_level
         );

@@ -186,7 +186,7 @@ bool may_see_subject(const Context& c, const std::string& ns, const Subject& sub
     }
     // These name files, and the volumes and sites of all namespaces.
     if (subject.kind == "backup" || subject.kind == "certificate") {
-        return may_manage(c);
+        return may_see_some(c, policy::ObjectKind::Operator, kAllNamespaces);
     }
     return may_see_nodes(c);
 }
@@ -210,7 +210,8 @@ Result<Look> query_overview(const Context& c, const std::string& ns, Duration ru
             // This makes every other status stale, so all callers see it, without the names.
             subject.id = subject.name = c.cluster.is_leader() ? "leader" : "servers";
             if (condition.kind == server::ConditionKind::NoQuorum) {
-                subject.verdict.reason = "there is no leader";
+                subject.verdict.reason =
+                    "there is no leader, so writes and scheduling have stopped";
             }
         }
         subject.verdict = verdicts.shown(std::move(subject.verdict), subject.namespace_);

@@ -37,6 +37,7 @@ public:
             check_servers();
             check_nodes();
             check_store();
+            add_conditions();
             const Value network = get({"network"}).value_or(Value());
             for (const Doc problem : Doc(network)["Problems"].list()) {
                 report_.problems.push_back({"private-network", problem.text()});
@@ -104,10 +105,14 @@ private:
                 "connected."
             );
         } else {
+            // A restart does not help while such a cause remains.
+            const bool has_cause = std::ranges::any_of(report_.problems, [](const auto& problem) {
+                return problem.name == "fatal-error" || problem.name == "disk-read-only";
+            });
             add_error(
                 "agent",
                 fmt::format("The agent does not respond: {}", leader.error().message),
-                service_command("restart", "nomad-lite")
+                has_cause ? "" : service_command("restart", "nomad-lite")
             );
         }
         return false;
@@ -118,21 +123,46 @@ private:
         for (const Doc address : Doc(addresses).list()) {
             peers_.emplace(address.text(), PeerPort::ServerRpc);
         }
-        const Value members =
-            get_or_skip({"agent", "members"}, "the leader's connections to servers");
-        for (const Doc member : Doc(members)["Members"].list()) {
-            if (member["Status"].text() == "failed") {
-                add_error(
-                    "server-failed",
-                    fmt::format(
-                        "The leader cannot reach server {} at {}, port {}. Run `nomad-lite doctor` "
-                        "there.",
-                        member["Name"].text(),
-                        member["Addr"].text(),
-                        member["Tags"]["port"].text()
-                    )
-                );
+    }
+
+    /// Adds the cluster's list of conditions, except those that were just checked directly.
+    void add_conditions() {
+        const auto api = context_.api();
+        const auto overview = api ? (*api)->get({"overview"}, {{"namespace", "*"}, {"hours", "0"}})
+                                  : Result<Value>(std::unexpected(api.error()));
+        if (!overview) {
+            const bool denied = overview.error().code == ErrorCode::PermissionDenied;
+            report_.skipped.push_back(fmt::format(
+                "the cluster's conditions ({})",
+                denied ? "set NOMAD_TOKEN to a management token" : overview.error().message
+            ));
+            return;
+        }
+        report_.checked.emplace_back("the cluster's conditions");
+        for (const Doc subject : Doc(*overview)["Problems"].list()) {
+            const Doc verdict = subject["Verdict"];
+            const std::string kind = subject["Kind"].text();
+            const std::string cause = verdict["Cause"].text();
+            const bool is_local =
+                !local_node_.empty() && subject["ID"].text().starts_with(local_node_);
+            if (is_local &&
+                (kind == "machine" || cause == "driver-broken" || cause == "node-disk-full")) {
+                continue;
             }
+            report_.problems.push_back(
+                {cause == "server-down" ? "server-failed" : cause,
+                 fmt::format(
+                     "The {} \"{}\" is {}: {}. {}",
+                     kind == "link" ? "link of" : kind,
+                     subject["Name"].text(),
+                     verdict["Word"].text(),
+                     verdict["Reason"].text(),
+                     verdict["Help"].text()
+                 ),
+                 "",
+                 // The exit code is about this machine and the servers that it depends on.
+                 kind == "server" || kind == "cluster" || kind == "backup"}
+            );
         }
     }
 
@@ -163,6 +193,7 @@ private:
     void check_nodes() {
         const Value self = get({"agent", "self"}).value_or(Value());
         const std::string local = Doc(self)["stats"]["client"]["node_id"].text();
+        local_node_ = local;
         if (!local.empty()) {
             check_local_node(local);
         }
@@ -191,9 +222,11 @@ private:
         const Value allocations = get({"node", id, "allocations"}).value_or(Value());
         for (model::NodeProblem& problem : problems_of_node(node, allocations)) {
             // The node's other problems were just checked directly, and may already be fixed.
-            const bool needs_agent = problem.name == "old-address" || problem.name == "devices" ||
-                                     problem.name == "bridge-rules" ||
-                                     problem.name == model::kDiskFullProblem;
+            const bool needs_agent =
+                problem.name == "old-address" || problem.name == "devices" ||
+                problem.name == "bridge-rules" || problem.name == "load-balancer" ||
+                problem.name == "clear-text" || problem.name.starts_with("docker-disk") ||
+                problem.name == model::kDiskFullProblem;
             if (needs_agent &&
                 std::ranges::count(report_.problems, problem.name, &model::NodeProblem::name) ==
                     0) {
@@ -320,6 +353,7 @@ private:
     const agent::Config& config_;
     DoctorReport& report_;
     std::map<std::string, PeerPort> peers_;
+    std::string local_node_;
 };
 
 }  // namespace

@@ -4,11 +4,14 @@
 #include "agent/config/addresses/addresses.h"
 #include "agent/config/config_file.h"
 #include "agent/config/features/managed_settings.h"
+#include "agent/fatal_error.h"
 #include "agent/managed_tls/rejection.h"
 #include "agent/node/parts/problem_monitor.h"
 #include "cli/doctor/cluster_checks.h"
+#include "cli/doctor/outdated_helpers.h"
 #include "cli/output/problem_view.h"
 #include "cli/requests/local_agent.h"
+#include "install/agent_files.h"
 #include "io/certificates.h"
 #include "io/files.h"
 
@@ -133,6 +136,18 @@ Result<void> diagnose(Context& context, DoctorReport& report) {
     NL_TRY(const auto options, machine_check_options(config));
     check_this_machine(options, report);
     check_certificate_files(config, context.env().now(), report);
+    const std::string data_dir = config.data_dir.value_or(root + install::kInstalledData);
+    if (const std::string fatal = agent::stored_fatal_error(data_dir);
+        !fatal.empty() && !install::running_agent(data_dir)) {
+        report.problems.push_back(
+            {"fatal-error", fmt::format("The agent exited with an error at {}.", fatal), "", true}
+        );
+    }
+    if (auto helpers = outdated_helpers(
+            {root + install::kLocalProgram, root + install::kPackagedProgram, data_dir + "/"}
+        )) {
+        report.problems.push_back(std::move(*helpers));
+    }
     if (const std::string reason = agent::stored_rejection(config); !reason.empty()) {
         report.problems.push_back(
             {"rejected", fmt::format("The agent has stopped its work: {}.", reason), "", true}

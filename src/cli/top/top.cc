@@ -206,7 +206,13 @@ private:
             leave_for(entry, {"network", "status"}, {"--", entry.id}, true);
         } else if (entry.kind == "volume") {
             leave_for(entry, {"volume", "status"}, {"--", entry.id}, true);
-        } else if (entry.kind == "server") {
+        } else if (entry.kind == "machine") {
+            leave_for(
+                entry, {"node", "status"}, {"--", entry.id.substr(0, entry.id.find('/'))}, true
+            );
+        } else if (entry.kind == "backup" || entry.kind == "certificate") {
+            note_ = "Follow the help under this problem.";
+        } else if (entry.kind == "server" || entry.kind == "cluster") {
             leave_for(entry, {"server", "members"}, {}, true);
         } else if (entry.kind == "operation") {
             note_ = "Run the command that started it again to follow it.";

@@ -241,7 +241,7 @@ TopScreen::Drawn TopScreen::draw_problems(const Ui& ui, std::size_t width, WallT
             verdict["Since"].integer() == 0 ? "" : " for " + ago.substr(0, ago.find(' '));
         const std::size_t rest = width - std::min(width - 1, word.size() + since.size() + 2);
         const bool names_kind =
-            entry.kind == "node" || entry.kind == "volume" || entry.kind == "server";
+            entry.kind != "job" && entry.kind != "link" && entry.kind != "operation";
         const std::string kind = names_kind             ? entry.kind + " "
                                  : entry.kind == "link" ? "link of "
                                                         : "";

@@ -10,6 +10,7 @@
 #include "supervisor/launch.h"
 
 #include <arpa/inet.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -37,6 +38,12 @@ struct statvfs file_system_of(std::filesystem::path path) {
         path = path.parent_path();
     }
     return out;
+}
+
+DiskSpace space_of(const struct statvfs& disk) {
+    return {
+        disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize, disk.f_files, disk.f_favail
+    };
 }
 
 MachineProblems without_ignored(MachineProblems problems, const MachineCheckOptions& options) {
@@ -204,12 +211,20 @@ MachineProblems check_disks(const MachineCheckOptions& options, bool was_full) {
     std::string path;
     for (const std::string& directory : options.directories) {
         const struct statvfs disk = file_system_of(directory);
-        const DiskSpace space{
-            disk.f_blocks * disk.f_frsize,
-            disk.f_bavail * disk.f_frsize,
-            disk.f_files,
-            disk.f_favail
-        };
+        if ((disk.f_flag & ST_RDONLY) != 0 && io::exists(directory)) {
+            const model::NodeProblem problem{
+                "disk-read-only",
+                fmt::format(
+                    "The disk of {} is mounted read-only. The kernel does that after errors, so "
+                    "check its log, and repair or replace the disk.",
+                    directory
+                ),
+                "sudo dmesg --level=err",
+                true
+            };
+            return without_ignored({problem}, options);
+        }
+        const DiskSpace space = space_of(disk);
         if (const DiskLevel level = disk_level(space, options.min_free_bytes, was_full);
             level > worst) {
             worst = level;
@@ -233,6 +248,37 @@ MachineProblems check_disks(const MachineCheckOptions& options, bool was_full) {
         is_full
     };
     return without_ignored({problem}, options);
+}
+
+MachineProblems check_docker_disk(
+    const MachineCheckOptions& options, const std::string& directory
+) {
+    struct stat docker{};
+    const auto is_same_disk = [&](const std::string& own) {
+        struct stat info{};
+        return ::stat(own.c_str(), &info) == 0 && info.st_dev == docker.st_dev;
+    };
+    if (::stat(directory.c_str(), &docker) != 0 ||
+        std::ranges::any_of(options.directories, is_same_disk)) {
+        return {};
+    }
+    const DiskLevel level =
+        disk_level(space_of(file_system_of(directory)), options.min_free_bytes, false);
+    if (level == DiskLevel::Sufficient) {
+        return {};
+    }
+    const bool is_full = level == DiskLevel::Full;
+    return {
+        {is_full ? "docker-disk-full" : "docker-disk-low",
+         fmt::format(
+             "Docker's disk, {}, is {}. Enlarge it, or delete unused images.",
+             directory,
+             is_full ? "nearly full, so pulls, builds and containers fail"
+                     : "low on space or inodes"
+         ),
+         "sudo docker image prune",
+         is_full}
+    };
 }
 
 MachineProblems check_machine(const MachineCheckOptions& options) {

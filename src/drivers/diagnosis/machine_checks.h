@@ -45,6 +45,11 @@ DiskLevel disk_level(
 /// Checks the free space. This is fast.
 std::vector<model::NodeProblem> check_disks(const MachineCheckOptions& options, bool was_full);
 
+/// Checks Docker's disk, unless it is one of the agent's or `directory` does not exist here.
+std::vector<model::NodeProblem> check_docker_disk(
+    const MachineCheckOptions& options, const std::string& directory
+);
+
 /// Runs all other checks. This blocks on the firewall tools, which require root.
 std::vector<model::NodeProblem> check_machine(const MachineCheckOptions& options);
 

@@ -148,7 +148,11 @@ std::optional<EngineDetails> engine_details(
     if (has_security_option(*about, "name=selinux")) {
         out.attributes["driver.docker.selinuxEnabled"] = "true";
     }
-    if (text_at(*about, {"DockerRootDir"}).starts_with("/var/snap/")) {
+    const std::string root = text_at(*about, {"DockerRootDir"});
+    if (!root.empty()) {
+        out.attributes["driver.docker.root_dir"] = root;
+    }
+    if (root.starts_with("/var/snap/")) {
         out.attributes["driver.docker.snap"] = "true";
     }
     if (std::string ip = bridge_address(engine, timeout, stop); !ip.empty()) {

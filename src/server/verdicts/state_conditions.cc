@@ -6,12 +6,16 @@
 #include "server/verdicts/outages.h"
 #include "server/verdicts/verdicts.h"
 
-#include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include <optional>
+#include <set>
 #include <utility>
 
 namespace nl::server {
 namespace {
+
+constexpr std::size_t kRestartCommandsMax = 5;
 
 void add_outage(
     const state::Snapshot& snapshot,
@@ -77,12 +81,61 @@ Condition node_condition(model::Subject subject) {
     return out;
 }
 
-void add_machine_problems(const model::Node& node, std::vector<Condition>& out) {
+/// Allocations keep the host address of their ports when the node's address changes.
+std::optional<model::NodeProblem> old_address_problem(
+    const state::Snapshot& snapshot, const model::Node& node
+) {
+    std::set<std::string_view> addresses;
+    if (node.node_resources) {
+        for (const auto& network : node.node_resources->node_networks) {
+            for (const auto& address : network.addresses) {
+                addresses.insert(address.address);
+            }
+        }
+    }
+    std::set<std::string> commands;
+    for (const state::AllocView alloc : snapshot.allocs_of_node(node.id)) {
+        if (addresses.empty() || commands.size() == kRestartCommandsMax || alloc.terminal()) {
+            continue;
+        }
+        const model::AllocatedResources* resources = alloc.own_resources();
+        if (resources == nullptr || !resources->shared) {
+            continue;
+        }
+        for (const model::AllocatedPortMapping& port : resources->shared->ports) {
+            if (!port.host_ip.empty() && !addresses.contains(port.host_ip)) {
+                commands.insert(fmt::format(
+                    "nomad-lite alloc stop -namespace {} {:.8}",
+                    alloc.namespace_(),
+                    alloc.id().str()
+                ));
+            }
+        }
+    }
+    if (commands.empty()) {
+        return std::nullopt;
+    }
+    return model::NodeProblem{
+        "old-address",
+        "Allocations have ports on an address that the node no longer has. A restart keeps that "
+        "address, so replace them.",
+        fmt::format("{}", fmt::join(commands, "\n")),
+        true
+    };
+}
+
+void add_machine_problems(
+    const state::Snapshot& snapshot, const model::Node& node, std::vector<Condition>& out
+) {
     // What a node that is not ready has reported may no longer be true.
     if (node.status != model::NodeStatus::Ready) {
         return;
     }
-    for (const model::NodeProblem& problem : model::problems_from_attributes(node.attributes)) {
+    auto problems = model::problems_from_attributes(node.attributes);
+    if (auto moved = old_address_problem(snapshot, node)) {
+        problems.push_back(std::move(*moved));
+    }
+    for (const model::NodeProblem& problem : problems) {
         // Other warnings may describe an intended setup, and a full disk is the node's own status.
         if ((!problem.is_error && !problem.name.ends_with("disk-low")) ||
             problem.name == model::kDiskFullProblem) {
@@ -147,7 +200,7 @@ std::vector<Condition> state_conditions(
         if (subject.verdict.problem) {
             out.push_back(node_condition(std::move(subject)));
         }
-        add_machine_problems(node, out);
+        add_machine_problems(snapshot, node, out);
     }
     // Nodes report a link only after it has been silent for most of a minute.
     for (model::Subject& link : link_problems(snapshot)) {

@@ -120,6 +120,15 @@ void NodeDrivers::note(const client::Fingerprinted& found) {
     if (found.info.healthy) {
         healthy_.push_back(found.driver);
     }
+    if (const auto root = found.info.attributes.find("driver.docker.root_dir");
+        root != found.info.attributes.end()) {
+        docker_directory_ = root->second;
+    }
+}
+
+std::string NodeDrivers::docker_directory() const {
+    const std::lock_guard lock(mutex_);
+    return docker_directory_;
 }
 
 std::vector<std::string> NodeDrivers::healthy() const {

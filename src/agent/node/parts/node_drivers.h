@@ -42,6 +42,8 @@ public:
     drivers::Registry& registry() const { return *registry_; }
     /// Returns the names of healthy drivers. Valid even after stop().
     std::vector<std::string> healthy() const;
+    /// Returns where Docker keeps its images and containers, or "" if it has not said.
+    std::string docker_directory() const;
 
 private:
     /// Starts a task whose image is stored on the servers.
@@ -54,6 +56,7 @@ private:
     std::unique_ptr<drivers::Registry> registry_;
     mutable std::mutex mutex_;
     std::vector<std::string> healthy_;
+    std::string docker_directory_;
 };
 
 }  // namespace nl::agent

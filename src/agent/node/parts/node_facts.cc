@@ -40,6 +40,10 @@ Result<void> NodeFingerprinter::open(const Publisher* publisher) {
         monitor.checks.ports.clear();
     }
     monitor.repair_network = [this] { return drivers_->registry().network().repair(); };
+    monitor.other_problems = [publisher] {
+        return publisher != nullptr ? publisher->problems() : std::vector<model::NodeProblem>();
+    };
+    monitor.docker_directory = [this] { return drivers_->docker_directory(); };
     monitor.on_change = [this, declared = monitor.devices](StringMap attributes) {
         loop_->post([this, problems = std::move(attributes), devices = drivers::configured_devices(declared)] {
             problem_attributes_ = problems;

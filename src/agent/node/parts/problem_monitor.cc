@@ -97,6 +97,15 @@ void ProblemMonitor::check() {
              true}
         );
     }
+    for (const auto& more :
+         {options_.other_problems(),
+          drivers::check_docker_disk(options_.checks, options_.docker_directory())}) {
+        for (const model::NodeProblem& problem : more) {
+            if (std::ranges::count(options_.checks.ignored, problem.name) == 0) {
+                problems.push_back(problem);
+            }
+        }
+    }
     if (io::now() >= slow_checks_due_) {
         slow_results_ = drivers::check_machine(options_.checks);
         slow_checks_due_ = io::now() + kSlowCheckInterval;

@@ -18,12 +18,16 @@ Result<drivers::MachineCheckOptions> node_check_options(
 
 class ProblemMonitor {
 public:
-    /// Both functions are called on the monitor's thread.
+    /// The functions are called on the monitor's thread.
     struct Options {
         drivers::MachineCheckOptions checks;
         /// The block `plugin "devices"`.
         ValueMap devices;
         std::function<Result<void>()> repair_network;
+        /// Returns what other parts of the node report.
+        std::function<std::vector<model::NodeProblem>()> other_problems;
+        /// Returns where Docker keeps its data, or "".
+        std::function<std::string()> docker_directory;
         /// Receives the node attributes that describe the problems, whenever they change.
         std::function<void(StringMap)> on_change;
     };
