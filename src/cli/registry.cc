@@ -65,6 +65,7 @@ Registry make_registry() {
     NL_COMMANDS(add_status_commands);
 
     // install/
+    NL_COMMANDS(add_cluster_upgrade_command);
     NL_COMMANDS(add_doctor_command);
     NL_COMMANDS(add_install_commands);
     NL_COMMANDS(add_server_recover_commands);

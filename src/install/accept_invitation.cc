@@ -1,6 +1,7 @@
 #include "install/accept_invitation.h"
 
 #include "agent/config/addresses/addresses.h"
+#include "agent/identity.h"
 #include "agent/managed_tls/ca_files.h"
 #include "agent/managed_tls/cluster_calls.h"
 #include "api/cluster/invitation_token.h"
@@ -91,7 +92,7 @@ Result<void> accept_invitation(
 ) {
     char host[256] = {};
     ::gethostname(host, sizeof(host) - 1);
-    const agent::JoinRequest request{
+    agent::JoinRequest request{
         .address = agent::with_default_port(join.address, agent::kHttpPort),
         .pin = join.pin,
         .token = join.token,
@@ -118,7 +119,19 @@ Result<void> accept_invitation(
     if (!keeps) {
         NL_TRY_VOID(first_config_text(machine, wanted, found.others));
     }
+    // The node's first certificate is bound to its ID, so that removing the node revokes it. The
+    // ID is stored only after the join, because its directory marks the machine as a member.
+    const bool needs_id = !invitation.server && request.node_id.empty() && !found.is_user_managed;
+    if (needs_id) {
+        NL_TRY(const agent::NodeIdentity fresh, agent::node_identity(""));
+        request.node_id = fresh.id.str();
+    }
     NL_TRY(const agent::ClusterTlsInfo facts, join_with_files(machine, request, files));
+    if (needs_id) {
+        const std::string directory = machine.at(kInstalledData) + "/client";
+        NL_TRY_VOID(io::make_directories(directory));
+        NL_TRY_VOID(io::write_file_atomic(directory + "/client-id", request.node_id));
+    }
     // The servers accept this machine again, for example because they were restored.
     NL_TRY_VOID(io::exists(files.rejected()) ? io::remove_file(files.rejected()) : Result<void>());
     machine.report(

@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 
 namespace nl::install {
@@ -64,15 +65,35 @@ std::string server_block(const Machine& machine, const FirstConfig& wanted) {
     );
 }
 
-std::string client_block(const FirstConfig& wanted, const std::string& interface) {
+/// Returns the megabytes that tasks must leave to the system and the agent: a tenth of the memory,
+/// within limits.
+std::int64_t memory_to_reserve() {
+    constexpr std::int64_t kReservedMin = 256;
+    constexpr std::int64_t kReservedMax = 1024;
+    const std::int64_t total = ::sysconf(_SC_PHYS_PAGES) * ::sysconf(_SC_PAGESIZE) >> 20;
+    return std::min(std::clamp(total / 10, kReservedMin, kReservedMax), total / 4);
+}
+
+std::string client_block(
+    const FirstConfig& wanted, const std::string& interface, const agent::Config& others
+) {
     if (!wanted.node) {
         return "\n# To run tasks here too, add client { enabled = true } and run `nomad-lite "
                "install` "
                "again.\n";
     }
+    const bool is_memory_set =
+        others.client && (others.client->memory_total_mb ||
+                          (others.client->reserved && others.client->reserved->memory));
     return fmt::format(
-        "\nclient {{\n  enabled = true\n{}}}\n",
-        interface.empty() ? "" : "\n  network_interface = " + config_string(interface) + "\n"
+        "\nclient {{\n  enabled = true\n{}{}}}\n",
+        interface.empty() ? "" : "\n  network_interface = " + config_string(interface) + "\n",
+        is_memory_set ? ""
+                      : fmt::format(
+                            "\n  # Tasks leave this many MB to the system and the agent.\n"
+                            "  reserved {{\n    memory = {}\n  }}\n",
+                            memory_to_reserve()
+                        )
     );
 }
 
@@ -165,7 +186,8 @@ Result<std::string> first_config_text(
     }
     const bool is_chosen =
         interface == host.default_interface || (others.client && others.client->network_interface);
-    text += server_block(machine, wanted) + client_block(wanted, is_chosen ? "" : interface) +
+    text += server_block(machine, wanted) +
+            client_block(wanted, is_chosen ? "" : interface, others) +
             managed_block(machine, wanted);
     NL_TRY(const agent::Config own, agent::parse_config(text, "nomad.hcl"));
     const agent::Config merged = agent::merge(own, others);

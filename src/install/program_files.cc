@@ -1,5 +1,6 @@
 #include "install/program_files.h"
 
+#include "install/previous_program.h"
 #include "io/files.h"
 
 #include <array>
@@ -46,6 +47,7 @@ Result<void> remove_local_program(const Machine& machine) {
     NL_TRY_VOID(machine.remove(kLocalMonitoring));
     NL_TRY_VOID(machine.remove(kLocalSharedFiles));
     NL_TRY_VOID(machine.remove(kLocalManPage));
+    NL_TRY_VOID(remove_kept_programs(machine));
     return machine.remove(kLocalProgram);
 }
 

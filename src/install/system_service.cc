@@ -135,6 +135,10 @@ Result<void> SystemService::enable() const {
 }
 
 Result<void> SystemService::restart() const {
+    // systemd refuses to start a unit that has just failed too often.
+    if (!is_openrc_ && machine_->run({"systemctl", "is-failed", "--quiet", kUnitName})) {
+        static_cast<void>(machine_->run({"systemctl", "reset-failed", kUnitName}));
+    }
     return is_openrc_ ? machine_->run({"rc-service", "--quiet", "nomad-lite", "restart"})
                       : machine_->run({"systemctl", "restart", kUnitName});
 }

@@ -130,6 +130,15 @@ class Api:
     def wait_leader(self):
         return self.wait("a leader", "/v1/status/leader", lambda a: a)
 
+    def finalize_upgrade(self):
+        """Raises the feature level once the leader knows that every server has been upgraded."""
+        def look():
+            try:
+                return self.put("/v1/operator/upgrade/finalize")
+            except ApiError:
+                return None
+        until("the feature level to rise", look)
+
     def wait_allocs(self, job, wanted, deadline=DEADLINE):
         return self.wait(f"allocations of {job}", f"/v1/job/{urllib.parse.quote(job, safe='')}/allocations", wanted, deadline)
 

@@ -8,6 +8,7 @@
 #include "api/route_list.h"
 #include "policy/admission.h"
 #include "state/commands/sentinel.h"
+#include "state/features.h"
 #include "state/queries/sentinel.h"
 #include "wire/json.h"
 
@@ -70,7 +71,8 @@ Outcome put_sentinel(const Request& request, const PathValues& path, const Conte
     NL_TRY_VOID(policy::check_sentinel_policy(row));
     if (!state::has_sentinel_policies(context.state)) {
         return text_response(
-            500, "not all servers support admission policies; upgrade them, then try again"
+            500,
+            fmt::format("not all servers support admission policies; {}", state::kRaiseLevelAdvice)
         );
     }
     std::size_t count = 0;

@@ -14,6 +14,7 @@
 #include "wire/value_json.h"
 
 #include <algorithm>
+#include <array>
 
 namespace nl::api {
 namespace {
@@ -104,6 +105,22 @@ Outcome store_cluster_settings(
     );
 }
 
+/// Returns true if a receiver uses a value that version 0.2.0 rejects.
+bool has_new_notify_settings(const Value& sections) {
+    const Value* notify = member(sections, "notify");
+    const std::string text = notify != nullptr ? wire::write_json(*notify) : "";
+    return std::ranges::any_of(
+        std::array{
+            R"("type":"heartbeat")",
+            R"("server-down")",
+            R"("no-quorum")",
+            R"("server-disk-full")",
+            R"("node-problem")"
+        },
+        [&](const char* value) { return text.contains(value); }
+    );
+}
+
 Outcome put_cluster_settings(const Request& request, const PathValues&, const Context& c) {
     NL_TRY(const auto cas, cas_param(request));
     NL_TRY(const Value body, body_object(request));
@@ -126,7 +143,21 @@ Outcome put_cluster_settings(const Request& request, const PathValues&, const Co
         );
     }
     if (!state::has_internal_records(c.state)) {
-        return coded_response(400, "not all servers support cluster settings; upgrade them first");
+        return coded_response(
+            400,
+            fmt::format("not all servers support cluster settings; {}", state::kRaiseLevelAdvice)
+        );
+    }
+    if (!state::has_cluster_conditions(c.state) && has_new_notify_settings(*sections)) {
+        return coded_response(
+            400,
+            fmt::format(
+                "the previous version cannot read heartbeat receivers, or the notification kinds "
+                "of "
+                "servers and node-problem; {}",
+                state::kRaiseLevelAdvice
+            )
+        );
     }
     return store_cluster_settings(c, wire::write_json(*sections), cas);
 }

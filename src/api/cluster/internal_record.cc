@@ -70,8 +70,9 @@ Result<void> check_servers_support(const Context& context, std::string_view feat
     if (!state::has_internal_records(context.state)) {
         return fail(
             ErrorCode::InvalidArgument,
-            "some servers are too old for {}: upgrade all servers first",
-            feature
+            "some servers are too old for {}: {}",
+            feature,
+            state::kRaiseLevelAdvice
         );
     }
     return {};

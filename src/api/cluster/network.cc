@@ -68,7 +68,8 @@ Outcome enable_network(const Request& request, const PathValues&, const Context&
     NL_TRY(const auto& body, optional_body(request));
     if (!state::has_network_records(context.state)) {
         return text_response(
-            400, "not all servers support the private network; upgrade them, then try again"
+            400,
+            fmt::format("not all servers support the private network; {}", state::kRaiseLevelAdvice)
         );
     }
     overlay::Config config = state::network_record<overlay::Config>(context.state)

@@ -162,7 +162,7 @@ std::vector<std::string> mistakes_of(const model::QuotaSpec& quota, bool limits_
                 out.emplace_back("variables belong to no node pool: limit them for the region");
             }
             if (pool.storage && pool.storage->host_volumes_mb != 0 && !limits_pool_storage) {
-                out.emplace_back("not all servers support storage limits for node pools");
+                out.emplace_back(fmt::format("not all servers support storage limits for node pools; {}", state::kRaiseLevelAdvice));
             }
             check_amounts(pool, out);
         }

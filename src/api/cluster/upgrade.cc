@@ -1,6 +1,7 @@
 // Routes that show how far an upgrade has come, and that end the time in which it can be undone.
 #include "api/access/acl.h"
 #include "api/handling/writing.h"
+#include "api/request_bodies.h"
 #include "api/routes.h"
 #include "api/status.h"
 #include "server/level_schedule.h"
@@ -73,7 +74,8 @@ constexpr Route kUpgradeRoutes[] = {
      show_upgrade},
     {{kPut, "/v1/operator/upgrade/finalize", Where::Leader, "operator:write", ""},
      "Raise the feature level now. The upgrade can then no longer be undone.",
-     finalize_upgrade},
+     finalize_upgrade,
+     {.body = kNoBody}},
 };
 
 }  // namespace

@@ -37,8 +37,9 @@ Outcome put_agent_service(const Request& request, const PathValues&, const Conte
     if (state::feature_level(c.state) < kAgentServicesLevel) {
         return coded_response(
             503,
-            "not all servers support service registration; check their versions with `nomad-lite "
-            "server members` and upgrade them"
+            fmt::format(
+                "not all servers support service registration; {}", state::kRaiseLevelAdvice
+            )
         );
     }
     NL_TRY(const auto given, decode<model::ServiceRegistration>(request.body));
@@ -58,7 +59,10 @@ Outcome put_agent_service(const Request& request, const PathValues&, const Conte
         command.rows.front().consul_details = given.consul_details;
     } else if (const auto details = server::decode_service_details(given.consul_details);
                !details.meta.empty() || details.weight_passing > 0) {
-        return coded_response(503, "not all servers support Meta and Weights; upgrade them first");
+        return coded_response(
+            503,
+            fmt::format("not all servers support Meta and Weights; {}", state::kRaiseLevelAdvice)
+        );
     }
     model::ServiceRegistration row = command.rows.front();
     if (const auto* old = c.state.service(row.namespace_, row.id)) {

@@ -153,7 +153,9 @@ Outcome run_transaction(
         return transaction_response(transaction.results(), c.state.index());
     }
     if (!state::has_consul_transactions(c.state)) {
-        return coded_response(503, "not all servers support transactions; upgrade them first");
+        return coded_response(
+            503, fmt::format("not all servers support transactions; {}", state::kRaiseLevelAdvice)
+        );
     }
     NL_TRY(const auto command, transaction.command(*key));
     return propose(

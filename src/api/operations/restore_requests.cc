@@ -96,7 +96,8 @@ Result<void> check_volume_is_lost(const model::HostVolume& volume, const Context
     if (!state::has_operations(context.state)) {
         return fail(
             ErrorCode::InvalidArgument,
-            "some servers are too old for this: upgrade them, or use `node remove -restore-to`"
+            "some servers are too old for this: {}, or use `node remove -restore-to`",
+            state::kRaiseLevelAdvice
         );
     }
     return {};

@@ -104,7 +104,9 @@ Outcome backfill(const Request& request, const PathValues& path, const Context& 
         );
     }
     if (!state::workflows_have_runs(context.state)) {
-        return text_response(400, "not all servers support backfills; upgrade them first");
+        return text_response(
+            400, fmt::format("not all servers support backfills; {}", state::kRaiseLevelAdvice)
+        );
     }
     if (registration_is_closed(context)) {
         return text_response(403, std::string(kRegistrationDisabled));

@@ -281,7 +281,9 @@ Outcome record_output_node(const Uuid& node, const Uuid& alloc, const Context& c
     if (!state::has_node_outputs(context.state)) {
         return error_response(Error{
             ErrorCode::Unavailable,
-            "not all servers support storing outputs on nodes; upgrade them first"
+            fmt::format(
+                "not all servers support storing outputs on nodes; {}", state::kRaiseLevelAdvice
+            )
         });
     }
     // Record the node before it writes a file, so that every file can be found.

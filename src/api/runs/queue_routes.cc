@@ -302,7 +302,8 @@ Result<void> check_parent(
     if (!state::has_queue_controls(context.state)) {
         return fail(
             ErrorCode::InvalidArgument,
-            "not all servers can change a job's children at once; upgrade them first"
+            "not all servers can change a job's children at once; {}",
+            state::kRaiseLevelAdvice
         );
     }
     const auto job = context.state.job(ns, id);

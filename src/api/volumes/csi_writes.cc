@@ -456,8 +456,7 @@ Outcome write_volumes(const Request& request, bool creates, const Context& conte
     }
     if (!state::has_csi_claims(context.state)) {
         return csi_failure(
-            "not all servers support CSI volumes; check their versions with `nomad-lite server "
-            "members` and upgrade them"
+            fmt::format("not all servers support CSI volumes; {}", state::kRaiseLevelAdvice)
         );
     }
     return write_next(write, context);

@@ -1,14 +1,18 @@
 // `install` and `uninstall` set up and remove the agent as a system service. Package scripts run
 // the same commands with -package.
 #include "agent/config/features/managed_settings.h"
+#include "agent/feature_level.h"
 #include "agent/managed_tls/rejection.h"
 #include "cli/completion.h"
 #include "cli/doctor/doctor.h"
+#include "cli/doctor/outdated_helpers.h"
+#include "cli/install/agent_restart.h"
 #include "cli/install/leave_cluster.h"
 #include "cli/install/machine_flags.h"
 #include "cli/install/restore.h"
 #include "install/accept_invitation.h"
 #include "install/first_config.h"
+#include "install/previous_program.h"
 #include "install/program_files.h"
 #include "install/purge.h"
 #include "install/service_user.h"
@@ -18,10 +22,6 @@
 
 namespace nl::cli {
 namespace {
-
-/// OpenRC does not wait for a service to be ready.
-constexpr Duration kAgentReadyTimeout = seconds(60);
-constexpr Duration kAgentReadyPoll = milliseconds(100);
 
 /// Writes the configuration if none exists. Returns true if the machine is new to its cluster.
 Result<bool> configure_agent(
@@ -83,36 +83,12 @@ void warn_of_limits(const Context& context, const agent::Config& config) {
     }
 }
 
-Result<void> start_agent(
-    const Context& context, const install::SystemService& service, const agent::Config& config
-) {
-    const bool was_running = service.is_running();
-    Result<void> started = service.restart();
-    const WallTime end = context.env().now() + kAgentReadyTimeout;
-    while (started && config.managed_tls && !io::exists(agent::cluster_files(config).address())) {
-        started = context.env().now() < end ? started
-                                            : failure("timed out waiting for it to become ready");
-        context.env().sleep(kAgentReadyPoll);
-    }
-    if (!started) {
-        return failure(
-            "the agent did not start: {}. Run `{}` for details",
-            started.error().message,
-            service.log_command()
-        );
-    }
-    context.line(
-        "{}", was_running ? "Restarted the agent; its tasks kept running" : "Started the agent"
-    );
-    return {};
-}
-
 /// Starts or restarts the agent if requested and possible, and prints any remaining manual steps.
 Result<void> bring_up(
     const Context& context,
     const install::Machine& machine,
     const install::SystemService& service,
-    const agent::Config& config,
+    const AgentRestart& restart,
     bool changed
 ) {
     const bool runs = service.is_running();
@@ -141,7 +117,7 @@ Result<void> bring_up(
             machine.at(install::kConfigDirectory)
         );
     } else if (changed || !runs) {
-        return start_agent(context, service, config);
+        return restart.run();
     } else {
         context.line("The agent is running and up to date");
     }
@@ -176,6 +152,44 @@ Result<std::string> man_page_text(const Context& context) {
     return text;
 }
 
+/// `cluster upgrade` must not report a machine as changed while its agent runs the old program.
+Result<void> check_can_restart(const Context& context, const install::SystemService& service) {
+    if (context.on("restart") && !service.has_manager()) {
+        return failure("no service manager is running, so the agent cannot be restarted");
+    }
+    return {};
+}
+
+void print_outdated_helpers(
+    const Context& context, const install::Machine& machine, const agent::Config& config
+) {
+    const std::string data_dir = config.data_dir.value_or(machine.at(install::kInstalledData));
+    if (const auto helpers = outdated_helpers({machine.program(), data_dir + "/"})) {
+        context.line("{}", helpers->message);
+    }
+}
+
+Result<void> roll_back(const Context& context, const install::Machine& machine) {
+    const install::SystemService service(machine);
+    NL_TRY_VOID(check_can_restart(context, service));
+    if (machine.is_packaged()) {
+        return failure("a package installed this program: install its previous version instead");
+    }
+    NL_TRY(const install::FoundConfig found, install::find_config(machine));
+    // After an interrupted upgrade, the program that was set aside is the one to return to.
+    NL_TRY_VOID(install::confirm_upgrade(machine));
+    if (!machine.has(install::kPreviousProgram)) {
+        return failure("there is no previous program in {}", machine.at(install::kPreviousProgram));
+    }
+    const AgentRestart restart(context, machine, service, found.merged);
+    NL_TRY_VOID(restart.check_feature_level());
+    NL_TRY_VOID(context.on("no-start") ? Result<void>() : restart.check_quorum());
+    NL_TRY_VOID(install::set_program_aside(machine));
+    NL_TRY_VOID(install::install_previous_program(machine));
+    NL_TRY_VOID(bring_up(context, machine, service, restart, true));
+    return install::remove_kept_programs(machine);
+}
+
 Result<void> install_on(const Context& context, const install::Machine& machine) {
     const install::SystemService service(machine);
     const bool by_package = context.on("package");
@@ -193,9 +207,28 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
         context.error("nomad-lite: {}", why);
         return {};
     }
+    NL_TRY_VOID(check_can_restart(context, service));
+    const bool is_upgrade = install::is_other_program_installed(machine);
     NL_TRY(const bool is_new, configure_agent(context, machine, *found, service.may_have_flags()));
     NL_TRY(const install::FoundConfig now, install::find_config(machine));
     const agent::Config& config = now.merged;
+    const AgentRestart restart(context, machine, service, config);
+    const bool is_outdated = is_upgrade || by_package || restart.runs_other_program() ||
+                             install::has_unconfirmed_program(machine);
+    if (is_outdated && !context.on("no-start")) {
+        const Result<void> safe = restart.check_quorum();
+        if (!safe && by_package) {
+            // A package's script cannot take a flag, and must not fail.
+            context.error(
+                "nomad-lite: run `nomad-lite install` later to restart the agent: {}",
+                safe.error().message
+            );
+            return {};
+        }
+        if (!safe) {
+            return failure("nothing was changed: {}", safe.error().message);
+        }
+    }
     NL_TRY(const std::string user, install::set_file_owners(machine, config, is_new));
     NL_TRY(std::string man_page, man_page_text(context));
     const install::CommandHelp help{
@@ -203,6 +236,7 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
         .completion_script = [](const std::string& shell
                              ) { return completion_script(shell, "nomad-lite"); },
     };
+    NL_TRY_VOID(is_upgrade ? install::set_program_aside(machine) : Result<void>());
     NL_TRY(const bool other_program, install::install_program(machine, help));
     NL_TRY(const bool other_service, service.install(user));
     warn_of_limits(context, config);
@@ -211,8 +245,12 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
     }
     const bool has_run = config.managed_tls && io::exists(agent::cluster_files(config).identity());
     NL_TRY_VOID(bring_up(
-        context, machine, service, config, is_new || other_program || other_service || by_package
+        context, machine, service, restart, is_new || other_program || other_service || is_outdated
     ));
+    NL_TRY_VOID(install::confirm_upgrade(machine));
+    if (is_outdated) {
+        print_outdated_helpers(context, machine, config);
+    }
     if (context.flags().given("restore")) {
         return complete_restore(context, machine, config);
     }
@@ -223,6 +261,10 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
 }
 
 Result<int> run_install(Context& context) {
+    if (context.on("print-feature-level")) {
+        context.line("{}", agent::highest_feature_level());
+        return 0;
+    }
     if (!context.env().optimization_note.empty()) {
         context.error("{}", context.env().optimization_note);
     }
@@ -241,7 +283,14 @@ Result<int> run_install(Context& context) {
             "-restore and -key must be used together and without -join, and -backup requires them"
         );
     }
+    if (context.on("rollback") && (restores || given("join"))) {
+        return context.usage_error("-rollback cannot be used with -join or -restore");
+    }
     NL_TRY(const install::Machine machine, open_machine(context));
+    if (context.on("rollback")) {
+        NL_TRY_VOID_OR(roll_back(context, machine), "Error rolling back");
+        return 0;
+    }
     NL_TRY_VOID_OR(install_on(context, machine), "Error installing");
     return 0;
 }
@@ -315,6 +364,18 @@ Result<int> run_uninstall(Context& context) {
     return 0;
 }
 
+/// `cluster upgrade` and `install -rollback` of other versions rely on these.
+std::vector<FlagSpec> hidden_install_flags() {
+    std::vector<FlagSpec> out{
+        bool_flag("restart", "Fail unless a service manager can restart the agent."),
+        bool_flag("print-feature-level", "Print the highest feature level of this program.")
+    };
+    for (FlagSpec& flag : out) {
+        flag.hidden = true;
+    }
+    return out;
+}
+
 }  // namespace
 
 void add_install_commands(Registry& registry) {
@@ -328,7 +389,9 @@ void add_install_commands(Registry& registry) {
             "prints.\n\n"
             "To upgrade, run this command from a newer binary. Configuration and data are "
             "retained, and tasks\n"
-            "keep running."
+            "keep running. If the new agent does not become healthy, the previous program is put "
+            "back.\n"
+            "`cluster upgrade` does this on every machine."
         )
         .example("install")
         .example("install -no-node -advertise 10.0.0.5")
@@ -350,6 +413,9 @@ void add_install_commands(Registry& registry) {
             "no-node", "Install only a server, which runs no tasks and does not run as root."
         )
         .bool_flag("no-start", "Neither enable nor start the service.")
+        .bool_flag("rollback", "Return to the program that the last upgrade replaced.")
+        .bool_flag("force", "Restart a server even if the cluster loses its quorum meanwhile.")
+        .flags(hidden_install_flags())
         .flags(machine_flags())
         .family(Family::Local);
 

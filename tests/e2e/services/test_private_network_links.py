@@ -78,7 +78,8 @@ def test_an_upgraded_machine_is_unchanged_without_the_network():
         site.run("upgraded", "a", mode="host")
         assert site.status()["Enabled"] is False and a.network_state() == before
 
-        until("the feature level", lambda: a.cli("network", "enable", check=False).returncode == 0)
+        a.cli("cluster", "upgrade", "-finalize")
+        a.cli("network", "enable")
         a.reaches(site.address("old"), old)
         assert a.network_state() != before
         a.cli("network", "disable")

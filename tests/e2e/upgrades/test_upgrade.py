@@ -55,9 +55,7 @@ def test_servers_are_upgraded_one_by_one(old):
                     seen.append([(j["ID"], j["Meta"]["v"], j["ModifyIndex"]) for j in jobs])
                 return all(jobs == seen[0] for jobs in seen) and {v for _, v, _ in seen[0]} == {str(number)}
             until("every server to have the same", same)
-        until("the cluster to use what all understand",
-              lambda: any("enabled feature level" in server.log() for server in cluster.servers))
-        # A server that does not support the cluster's feature level must not continue.
+        cluster.leader().api().finalize_upgrade()
         for at, one in enumerate(cluster.servers):
             assert one.api().get(f"/v1/var/v{at}")["Items"] == {"n": "3"}
 
@@ -111,8 +109,7 @@ def test_a_cluster_is_upgraded_under_load(old):
                 until("writes to go on", lambda seen=seen: len(writer.acknowledged) > seen + 20)
             for node in cluster.clients:
                 use(node, BINARY)
-            until("the cluster to use what all understand",
-                  lambda: any("enabled feature level" in server.log() for server in cluster.servers))
+            cluster.leader().api().finalize_upgrade()
             seen = len(writer.acknowledged)
             until("writes to go on", lambda: len(writer.acknowledged) > seen + 20)
         finally:

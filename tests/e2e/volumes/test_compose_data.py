@@ -262,6 +262,7 @@ def test_a_project_of_an_earlier_release_keeps_its_data(tmp_path):
             agent.terminate()
             agent.arguments[0] = BINARY
             agent.start()
+        server.api().finalize_upgrade()
         until("the node to report its volumes", lambda: server.api().get(f"/v1/node/{home_id}")["Attributes"].get("unique.driver.docker.volumes") == "notes_data")
 
         # The existing job file waits for its node.

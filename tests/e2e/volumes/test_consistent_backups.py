@@ -195,6 +195,7 @@ def test_redis_of_an_earlier_release_is_restored_from_its_dump(tmp_path):
         agent.terminate()
         agent.arguments[0] = BINARY
         agent.start()
+        agent.api().finalize_upgrade()
         until("the node", lambda: agent.api().get("/v1/nodes") and agent.api().get("/v1/volume/backup/shop-redis_data")["Database"] == "redis")
         said = shell(agent, "nomad-lite volume restore -replace shop-redis_data; nomad-lite job start -detach shop-redis")
         assert "restored from its dump.rdb" in said and until("Redis", lambda: inside(f"{REDIS_CLI} get a")) == ["dumped"]
@@ -210,7 +211,7 @@ def test_an_unchecked_backup_of_an_earlier_release_is_restored_with_a_warning(tm
         agent.terminate()
         agent.arguments[0] = BINARY
         agent.start()
-        agent.api().wait_leader()
+        agent.api().finalize_upgrade()
         dump.write_text("lost")
         until("the node", lambda: agent.cli("volume", "backup", "-detach", "-list", "db", check=False).returncode == 0)
         said = shell(agent, "nomad-lite volume restore -replace db")

@@ -239,7 +239,7 @@ def test_the_sticky_disk_of_a_released_version_is_adopted(old):
             agent.start()
             db.api = cluster.servers[0].api()
             db.api.wait_leader()
-            until("the feature level to rise", lambda: "enabled feature level" in cluster.servers[0].log())
+            db.api.finalize_upgrade()
             db.api.put("/v1/system/gc")
         for version in (2, 3):
             db.run(version)

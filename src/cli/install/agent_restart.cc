@@ -1,0 +1,227 @@
+#include "cli/install/agent_restart.h"
+
+#include "agent/config/features/managed_settings.h"
+#include "agent/fatal_error.h"
+#include "base/strings.h"
+#include "cli/install/local_server.h"
+#include "cli/requests/quorum.h"
+#include "drivers/processes/run_program.h"
+#include "install/agent_files.h"
+#include "install/first_config.h"
+#include "install/previous_program.h"
+#include "io/files.h"
+
+#include <fmt/ranges.h>
+
+#include <charconv>
+#include <filesystem>
+
+namespace nl::cli {
+namespace {
+
+/// OpenRC does not wait for a service to be ready.
+constexpr Duration kAgentReadyTimeout = seconds(60);
+constexpr Duration kAgentReadyPoll = milliseconds(100);
+/// One process must stay healthy for this long, which a crash loop does not.
+constexpr Duration kAgentStableTime = seconds(5);
+constexpr Duration kAgentHealthPoll = milliseconds(500);
+constexpr Duration kLevelQueryTimeout = seconds(30);
+/// The level of the last release that cannot print its own.
+constexpr std::int64_t kLevelOfSilentPrograms = 9;
+
+std::int64_t feature_level_of(const std::string& program) {
+    const auto result =
+        drivers::run_program({program, "install", "-print-feature-level"}, kLevelQueryTimeout);
+    std::int64_t level = kLevelOfSilentPrograms;
+    if (result && result->exit_code == 0) {
+        const std::string_view text = strings::trim(result->output);
+        std::from_chars(text.data(), text.data() + text.size(), level);
+    }
+    return level;
+}
+
+}  // namespace
+
+AgentRestart::AgentRestart(
+    const Context& context,
+    const install::Machine& machine,
+    const install::SystemService& service,
+    const agent::Config& config
+)
+    : context_(&context),
+      machine_(&machine),
+      service_(&service),
+      config_(&config),
+      data_dir_(config.data_dir.value_or(machine.at(install::kInstalledData))) {
+    before_ = service.has_manager() ? health() : Health::Stopped;
+}
+
+Result<std::unique_ptr<Api>> AgentRestart::connect() const {
+    const auto agent = install::running_agent(data_dir_);
+    if (!agent) {
+        return failure("the agent is not running");
+    }
+    return connect_to_server(context_->env(), *config_, agent->http_address);
+}
+
+AgentRestart::Health AgentRestart::health() const {
+    if (!install::running_agent(data_dir_)) {
+        return Health::Stopped;
+    }
+    const auto api = connect();
+    return api && expect_ok((*api)->exchange("GET", {"agent", "health"}, {}, "")) ? Health::Healthy
+                                                                                  : Health::Running;
+}
+
+bool AgentRestart::runs_other_program() const {
+    const auto agent = install::running_agent(data_dir_);
+    std::error_code error;
+    return agent &&
+           !std::filesystem::equivalent(
+               fmt::format("/proc/{}/exe", agent->pid), machine_->program(), error
+           ) &&
+           !error;
+}
+
+Result<void> AgentRestart::check_quorum() const {
+    const auto api = connect();
+    if (context_->on("force") || !install::is_server(*config_) || !api) {
+        return {};
+    }
+    // Without a leader there is no quorum to lose, and a new program may be the repair.
+    const auto servers = servers_by_leader(**api);
+    if (!servers) {
+        if (query_quorum(**api).value_or(QuorumStatus{}).voters > 1) {
+            context_->ui().warn("Did not check the quorum: " + servers.error().message + ".");
+        }
+        return {};
+    }
+    const std::string self = install::read_first_line(data_dir_ + "/server/id");
+    std::size_t voters = 0;
+    std::size_t remaining = 0;
+    bool votes = false;
+    std::vector<std::string> down;
+    for (const Value& item : *servers) {
+        const Doc server(item);
+        if (!server["Voter"].flag()) {
+            continue;
+        }
+        ++voters;
+        if (server["ID"].text() == self) {
+            votes = true;
+        } else if (server["Healthy"].flag()) {
+            ++remaining;
+        } else {
+            down.push_back(server["Name"].text());
+        }
+    }
+    if (!votes || voters == 1 || 2 * remaining > voters) {
+        return {};
+    }
+    if (down.empty() && !service_->has_manager()) {
+        context_->ui().warn("The cluster has two servers, so it has no quorum while one restarts.");
+        return {};
+    }
+    return failure(
+        "restarting this server would cost the cluster its quorum, because {}. Tasks would keep "
+        "running, but writes and scheduling would pause. {}",
+        down.empty() ? "it has only two servers"
+                     : fmt::format("these servers are down: {}", fmt::join(down, ", ")),
+        down.empty() ? "To accept that, add -force" : "Start them first, or add -force"
+    );
+}
+
+Result<void> AgentRestart::check_feature_level() const {
+    const auto api = connect();
+    if (!install::is_server(*config_) || !api) {
+        return {};
+    }
+    // If the level is unknown, a program that cannot read the state fails to start, and is undone.
+    const Value status = (*api)->get({"operator", "upgrade"}).value_or(Value());
+    const std::int64_t used = Doc(status)["FeatureLevel"].integer();
+    const std::int64_t supported = feature_level_of(machine_->at(install::kPreviousProgram));
+    if (used > supported) {
+        return failure(
+            "the upgrade is final: the cluster uses feature level {}, and the previous program "
+            "supports at most {}",
+            used,
+            supported
+        );
+    }
+    return {};
+}
+
+Result<void> AgentRestart::restart() const {
+    NL_TRY_VOID(service_->restart());
+    const Environment& env = context_->env();
+    const WallTime end = env.now() + kAgentReadyTimeout;
+    while (config_->managed_tls && !io::exists(agent::cluster_files(*config_).address())) {
+        if (env.now() >= end) {
+            return failure("timed out waiting for it to become ready");
+        }
+        env.sleep(kAgentReadyPoll);
+    }
+    return {};
+}
+
+Result<void> AgentRestart::wait_until_as_before() const {
+    if (before_ == Health::Stopped) {
+        return {};
+    }
+    const Environment& env = context_->env();
+    const WallTime end = env.now() + kAgentReadyTimeout;
+    int pid = 0;
+    WallTime good_since;
+    while (env.now() < end) {
+        const int current = install::running_agent(data_dir_).value_or(install::RunningAgent{}).pid;
+        if (std::exchange(pid, current) != current || health() < before_) {
+            good_since = env.now();
+        } else if (env.now() >= good_since + kAgentStableTime) {
+            return {};
+        }
+        env.sleep(kAgentHealthPoll);
+    }
+    return failure(
+        "it did not {} within {}",
+        health() == Health::Running ? "reach a leader" : "keep running",
+        to_string(kAgentReadyTimeout)
+    );
+}
+
+Result<void> AgentRestart::run() const {
+    const bool was_running = service_->is_running();
+    const bool is_on_trial = install::has_unconfirmed_program(*machine_);
+    Result<void> started = restart();
+    if (started && is_on_trial) {
+        started = wait_until_as_before();
+    }
+    if (started) {
+        context_->line(
+            "{}", was_running ? "Restarted the agent; its tasks kept running" : "Started the agent"
+        );
+        return {};
+    }
+    const std::string fatal = agent::stored_fatal_error(data_dir_);
+    const std::string why = fmt::format(
+        "the agent did not start: {}{}. Run `{}` for details",
+        started.error().message,
+        fatal.empty() ? "" : " (" + fatal + ")",
+        service_->log_command()
+    );
+    if (!is_on_trial) {
+        return failure("{}", why);
+    }
+    NL_TRY_VOID(install::restore_program_set_aside(*machine_));
+    Result<void> returned = restart();
+    if (returned) {
+        returned = wait_until_as_before();
+    }
+    return failure(
+        "{}.\nReturned to the program that was installed before, {}",
+        why,
+        returned ? "which is running again"
+                 : "but it did not start either: " + returned.error().message
+    );
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,47 @@
+#pragma once
+// Restarts this machine's agent with another program, without risking the cluster or the machine.
+
+#include "agent/config/config.h"
+#include "cli/context.h"
+#include "install/system_service.h"
+
+namespace nl::cli {
+
+class AgentRestart {
+public:
+    /// Notes how well the agent works now. The arguments must outlive this object.
+    AgentRestart(
+        const Context& context,
+        const install::Machine& machine,
+        const install::SystemService& service,
+        const agent::Config& config
+    );
+
+    /// Returns true if the agent is running another file than the installed program.
+    bool runs_other_program() const;
+    /// Fails if the other servers have no quorum without this one, unless -force is set.
+    Result<void> check_quorum() const;
+    /// Fails if the previous program cannot read the cluster's state.
+    Result<void> check_feature_level() const;
+
+    /// Restarts the agent. If a program was set aside (install/previous_program.h), it also waits
+    /// until the agent works as well as before, and otherwise returns to that program and fails.
+    Result<void> run() const;
+
+private:
+    enum class Health : unsigned char { Stopped, Running, Healthy };
+
+    Result<std::unique_ptr<Api>> connect() const;
+    Health health() const;
+    Result<void> restart() const;
+    Result<void> wait_until_as_before() const;
+
+    const Context* context_;
+    const install::Machine* machine_;
+    const install::SystemService* service_;
+    const agent::Config* config_;
+    std::string data_dir_;
+    Health before_{Health::Stopped};
+};
+
+}  // namespace nl::cli

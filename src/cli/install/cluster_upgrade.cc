@@ -1,0 +1,322 @@
+// `cluster upgrade` runs `install` on each machine in turn. It uses the operator's own ssh, so it
+// needs nothing from the agents but their addresses, and no API token gives root access.
+#include "base/strings.h"
+#include "cli/context.h"
+#include "crypto/hash.h"
+#include "install/agent_files.h"
+#include "install/paths.h"
+#include "io/files.h"
+#include "io/program_lookup.h"
+#include "io/spawn.h"
+#include "io/unique_fd.h"
+
+#include <fcntl.h>
+#include <fmt/ranges.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <cstring>
+#include <functional>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::size_t kUpgradeProgramBytesMax = std::size_t{2} << 30U;
+/// The exit code with which ssh reports its own failures.
+constexpr int kSshFailure = 255;
+/// The exit code of kRollbackScript on a machine with another program.
+constexpr int kLeftUnchanged = 3;
+
+// These scripts run as root. $1 is the checksum of this program, and the rest are flags.
+constexpr const char* kMachineCheckScript = R"SH(set -e
+program=/usr/local/bin/nomad-lite sum=$1
+shift
+if [ ! -x $program ]; then
+    echo "$program does not exist; upgrade a package with its package manager" >&2
+    exit 1
+fi
+is_ours() { [ "$(sha256sum < "$1" | cut -d " " -f 1)" = "$sum" ]; }
+)SH";
+constexpr const char* kUpgradeScript = R"(if is_ours $program; then
+    exec $program install -restart "$@" < /dev/null
+fi
+new=$(mktemp /usr/local/bin/.nomad-lite.XXXXXX)
+trap "rm -f $new" EXIT
+cat > "$new"
+is_ours "$new" || { echo "the program was not copied completely" >&2; exit 1; }
+chmod 700 "$new"
+"$new" install -restart "$@" < /dev/null
+)";
+constexpr const char* kRollbackScript = R"(if is_ours $program; then
+    exec $program install -rollback -restart "$@" < /dev/null
+fi
+echo "It does not run this program, so it was left unchanged"
+exit 3
+)";
+constexpr const char* kAsRootScript =
+    R"SH(if [ "$(id -u)" = 0 ]; then exec "$@"; else exec sudo -n "$@"; fi)SH";
+
+struct UpgradeTarget {
+    enum class Role : unsigned char { Follower, Leader, Node };
+
+    Role role{};
+    std::string name;
+    std::string address;
+    /// The ID of the server, or else of the node.
+    std::string id;
+    bool is_down{};
+};
+
+/// Returns the machines in the order of an upgrade: servers before nodes, and the leader last of
+/// them, so that there is only one election. A server also refuses a rollback that is too late,
+/// before any node has changed.
+Result<std::vector<UpgradeTarget>> upgrade_targets(Api& api) {
+    NL_TRY(const Value raft, api.get({"operator", "raft", "configuration"}));
+    NL_TRY(const Value members, api.get({"agent", "members"}));
+    NL_TRY(const Value nodes, api.get({"nodes"}));
+    std::vector<UpgradeTarget> out;
+    for (const Doc server : Doc(raft)["Servers"].list()) {
+        const std::string name = server["Node"].text();
+        UpgradeTarget one;
+        one.role =
+            server["Leader"].flag() ? UpgradeTarget::Role::Leader : UpgradeTarget::Role::Follower;
+        one.name = name.substr(0, name.rfind('.'));
+        const std::string address = server["Address"].text();
+        one.address = strings::trim(std::string_view(address).substr(0, address.rfind(':')), "[]");
+        one.id = server["ID"].text();
+        for (const Doc member : Doc(members)["Members"].list()) {
+            one.is_down = one.is_down ||
+                          (member["Name"].text() == name && member["Status"].text() == "failed");
+        }
+        out.push_back(std::move(one));
+    }
+    const std::vector<UpgradeTarget> servers = out;
+    for (const Doc node : Doc(nodes).list()) {
+        const std::string name = node["Name"].text();
+        NL_TRY(const Value details, api.get({"node", node["ID"].text()}));
+        const std::string server = Doc(details)["Meta"]["nomad_lite.server_id"].text();
+        if (std::ranges::count(servers, server, &UpgradeTarget::id) == 0) {
+            out.push_back(
+                {UpgradeTarget::Role::Node,
+                 name,
+                 node["Address"].text(),
+                 node["ID"].text(),
+                 node["Status"].text() == "down"}
+            );
+        }
+    }
+    std::ranges::stable_sort(out, {}, &UpgradeTarget::role);
+    return out;
+}
+
+bool is_this_machine(const UpgradeTarget& target) {
+    const std::string file =
+        target.role == UpgradeTarget::Role::Node ? "/client/client-id" : "/server/id";
+    return ::geteuid() == 0 &&
+           install::read_first_line(install::kInstalledData + file) == target.id;
+}
+
+/// Returns the command that runs `words` as root on the machine.
+std::vector<std::string> command_for(
+    const Context& context, const UpgradeTarget& target, const std::vector<std::string>& words
+) {
+    std::string destination;
+    for (const std::string& host : context.flags().list("host")) {
+        if (host.starts_with(target.name + "=")) {
+            destination = host.substr(target.name.size() + 1);
+        }
+    }
+    if (destination.empty() && is_this_machine(target)) {
+        return words;
+    }
+    std::string line = fmt::format("sh -c '{}' sh", kAsRootScript);
+    for (const std::string& word : words) {
+        line += " '" + strings::replace_all(word, "'", "'\\''") + "'";
+    }
+    std::vector<std::string> out{"ssh"};
+    // The first value of an option counts, so the operator's come before the defaults.
+    for (const std::string& option : context.flags().list("ssh-option")) {
+        out.insert(out.end(), {"-o", option});
+    }
+    if (const std::string user = context.text("ssh-user"); !user.empty()) {
+        out.insert(out.end(), {"-o", "User=" + user});
+    }
+    out.insert(out.end(), {"-T", "-o", "ConnectTimeout=20", "-o", "ServerAliveInterval=15", "--"});
+    out.push_back(destination.empty() ? target.address : destination);
+    out.push_back(std::move(line));
+    return out;
+}
+
+/// Returns false if there was nothing to roll back.
+Result<bool> run_on_machine(const std::vector<std::string>& command, bool sends_program) {
+    const io::UniqueFd program(::open("/proc/self/exe", O_RDONLY | O_CLOEXEC));
+    io::SpawnOptions options;
+    options.input = sends_program ? program.get() : io::SpawnOptions::kDevNull;
+    static_cast<void>(std::fflush(nullptr));
+    const auto child = io::spawn_process(io::find_program(command.front()), command, options);
+    if (!child) {
+        return failure("cannot run {}: {}", command.front(), std::strerror(child.error()));
+    }
+    const int code = io::wait_for_child(*child);
+    if (code == kSshFailure) {
+        return failure("ssh failed; -ssh-user, -ssh-option and -host say how to reach it");
+    }
+    if (code != 0 && (sends_program || code != kLeftUnchanged)) {
+        return failure("the installation exited with code {}", code);
+    }
+    return code == 0;
+}
+
+Result<void> check_host_flags(const Context& context, const std::vector<UpgradeTarget>& targets) {
+    for (const std::string& host : context.flags().list("host")) {
+        const std::size_t equals = host.find('=');
+        if (equals == std::string::npos || equals + 1 == host.size() ||
+            std::ranges::count(targets, host.substr(0, equals), &UpgradeTarget::name) == 0) {
+            return failure(
+                "-host must be NAME=DESTINATION with the name of a machine, got \"{}\"", host
+            );
+        }
+    }
+    return {};
+}
+
+/// Version 0.2.0 has no such route, and nothing to finalize.
+Value upgrade_status(const Context& context) {
+    const auto api = context.open_api();
+    return api ? (*api)->get({"operator", "upgrade"}).value_or(Value()) : Value();
+}
+
+Result<void> change_machines(Context& context, bool rolls_back) {
+    NL_TRY(Api* const api, context.api());
+    NL_TRY(auto targets, upgrade_targets(*api));
+    NL_TRY_VOID(check_host_flags(context, targets));
+    NL_TRY(const Bytes program, io::read_file("/proc/self/exe", kUpgradeProgramBytesMax));
+    std::vector<std::string> words{
+        "sh",
+        "-c",
+        std::string(kMachineCheckScript) + (rolls_back ? kRollbackScript : kUpgradeScript),
+        "sh",
+        hex_encode(crypto::sha256(program))
+    };
+    if (context.on("force")) {
+        words.emplace_back("-force");
+    }
+    if (rolls_back &&
+        std::ranges::count(targets, UpgradeTarget::Role::Follower, &UpgradeTarget::role) > 0) {
+        // The command can be repeated only while this machine still has this program.
+        std::ranges::stable_partition(targets, std::not_fn(is_this_machine));
+    }
+    bool has_changed = false;
+    std::vector<std::string> skipped;
+    std::size_t number = 0;
+    for (const UpgradeTarget& target : targets) {
+        context.line(
+            "==> [{}/{}] {} {} ({})",
+            ++number,
+            targets.size(),
+            target.is_down ? "Skipping"
+            : rolls_back   ? "Rolling back"
+                           : "Upgrading",
+            target.name,
+            target.is_down ? "down" : target.address
+        );
+        if (target.is_down) {
+            skipped.push_back(target.name);
+            continue;
+        }
+        const auto done = run_on_machine(command_for(context, target, words), !rolls_back);
+        has_changed = has_changed || done.value_or(false);
+        if (!done) {
+            return failure(
+                "stopped at {}: {}. The machines after it are unchanged. Run this command again to "
+                "continue",
+                target.name,
+                done.error().message
+            );
+        }
+    }
+    if (!skipped.empty()) {
+        return failure(
+            "these machines are down, and were skipped: {}. Start or remove them, and run this "
+            "command again",
+            fmt::join(skipped, ", ")
+        );
+    }
+    if (!has_changed) {
+        return failure("no machine runs this program; use the binary that is to be replaced");
+    }
+    return {};
+}
+
+Result<int> finalize_upgrade(Context& context) {
+    NL_TRY(Api* const api, context.api());
+    const auto status = api->put({"operator", "upgrade", "finalize"});
+    if (!status) {
+        return failure(
+            "Error finalizing the upgrade: {}",
+            status.error().code == ErrorCode::NotFound
+                ? "the leader runs an earlier version; run `nomad-lite cluster upgrade` first"
+                : status.error().message
+        );
+    }
+    context.line(
+        "The cluster uses feature level {}, and the upgrade can no longer be rolled back",
+        Doc(*status)["FeatureLevel"].integer()
+    );
+    return 0;
+}
+
+Result<int> run_cluster_upgrade(Context& context) {
+    const bool rolls_back = context.on("rollback");
+    if (context.on("finalize")) {
+        return rolls_back ? context.usage_error("-finalize and -rollback cannot be used together")
+                          : finalize_upgrade(context);
+    }
+    if (rolls_back) {
+        NL_TRY_VOID_OR(change_machines(context, true), "Error rolling back");
+        context.line("No machine runs this program any more");
+        return 0;
+    }
+    NL_TRY_VOID_OR(change_machines(context, false), "Error upgrading");
+    context.line("Every machine runs this program");
+    const Value status = upgrade_status(context);
+    if (const Doc time = Doc(status)["FinalizeTime"]; !time.text().empty()) {
+        context.line(
+            "Until {}, `nomad-lite cluster upgrade -rollback` undoes the upgrade. New features "
+            "start then, or with `nomad-lite cluster upgrade -finalize`.",
+            context.time(time)
+        );
+    }
+    return 0;
+}
+
+}  // namespace
+
+void add_cluster_upgrade_command(Registry& registry) {
+    registry.add("cluster upgrade", "Upgrade every machine to this program", run_cluster_upgrade)
+        .help(
+            "Copies this program to each machine with ssh and runs `install` there, servers first. "
+            "The ssh user\n"
+            "must be root, or able to use sudo without a password. Tasks keep running. The command "
+            "stops at\n"
+            "the first machine that fails, which keeps its program, and can be repeated.\n\n"
+            "For a day, the cluster uses no feature that the previous program lacks, so that "
+            "-rollback can\n"
+            "undo the upgrade. -finalize ends that time early."
+        )
+        .example("cluster upgrade -ssh-user admin")
+        .example("cluster upgrade -rollback")
+        .example("cluster upgrade -finalize")
+        .bool_flag("rollback", "Return the machines that run this program to their previous one.")
+        .bool_flag("finalize", "Enable the new features now, which makes the upgrade final.")
+        .bool_flag("force", "Restart a server even if the cluster loses its quorum meanwhile.")
+        .text_flag("ssh-user", "The user to log in as. Defaults to ssh's configuration.")
+        .list_flag("ssh-option", "An option for `ssh -o`, such as Port=2222. May be repeated.")
+        .list_flag(
+            "host",
+            "NAME=DESTINATION: where ssh reaches a machine, if not at its address. May be repeated."
+        );
+}
+
+}  // namespace nl::cli
