@@ -15,6 +15,7 @@
 
 #include <charconv>
 #include <filesystem>
+#include <utility>
 
 namespace nl::cli {
 namespace {

@@ -107,6 +107,22 @@ def test_doctor_fixes_an_nftables_policy_that_drops_everything():
 
 
 @pytest.mark.parametrize("tool", TOOLS)
+def test_a_mapping_to_a_wrong_address_is_repaired_once(tool):
+    corrupt = {"iptables": "iptables-save | sed 's/:8000$/:8001/' | iptables-restore",
+               "nftables": "(echo flush ruleset; nft list ruleset | sed 's/:8000$/:8001/') > rules; nft -f rules"}
+    on_machine(TOOLS[tool], web_job("web", 8080), "sudo nomad-lite install; start_job web", 'eventually "other $GET http://10.0.0.5:8080"', corrupt[tool],
+               """eventually 'grep -q "restored the firewall rules" agent.log'
+        other $GET http://10.0.0.5:8080
+        # The check that repairs the deleted leases has compared the rules again before.
+        rm -r /var/lib/cni/networks/nomad
+        eventually 'prints 172.26 ls /var/lib/cni/networks/nomad'
+        rm -r /var/lib/cni/networks/nomad
+        eventually 'prints 172.26 ls /var/lib/cni/networks/nomad'
+        [ "$(grep -c "restored the firewall rules" agent.log)" = 1 ]
+        stop_job web""")
+
+
+@pytest.mark.parametrize("tool", TOOLS)
 def test_a_machine_with_only_ipv6(tool):
     on_machine(TOOLS[tool], web_job("web", 8080), """ip -4 address flush dev eth0
         ip address add 3fff::1/64 dev eth0 nodad; other ip address add 3fff::2/64 dev eth0-peer nodad
