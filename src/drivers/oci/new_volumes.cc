@@ -81,15 +81,6 @@ Result<void> populate_volume(
 ) {
     NL_TRY(const int opened, open_beneath(task_dir, source, O_RDONLY | O_DIRECTORY, 0));
     const io::UniqueFd tree(opened);
-    NL_TRY(
-        const int created,
-        open_beneath(volume, kPopulatingMarker, O_RDONLY | O_CREAT | O_NONBLOCK, 0600)
-    );
-    const io::UniqueFd marker(created);
-    const auto flush = [&]() -> Result<void> {
-        return ::syncfs(marker.get()) == 0 ? Result<void>() : from_errno("sync " + volume, errno);
-    };
-    NL_TRY_VOID(flush());
     ExtractOptions options;
     options.limits.max_files = kPopulatedFilesMax;
     options.stop = [] { return std::optional<Error>(); };
@@ -97,13 +88,11 @@ Result<void> populate_volume(
         options.uid = owner.uid;
         options.gid = owner.gid;
     }
-    NL_TRY_VOID(copy_tree(tree, volume, "", options));
-    give_volume_to(volume, owner);
-    NL_TRY_VOID(finish());
-    NL_TRY_VOID(flush());
-    NL_TRY_VOID(io::remove_file(volume + "/" + kPopulatingMarker));
-    // If a crash brought the marker back, the next start would overwrite the task's changes.
-    return flush();
+    return fill_volume(volume, [&]() -> Result<void> {
+        NL_TRY_VOID(copy_tree(tree, volume, "", options));
+        give_volume_to(volume, owner);
+        return finish();
+    });
 }
 
 }  // namespace nl::drivers
