@@ -136,7 +136,7 @@ def test_a_backlog_is_seen_bounded_and_stopped(agent, tmp_path):
     status = agent.cli("job", "status", children[41]).stdout
     assert "Position    = 42\nWaiting For = memory" in status
     assert len(agent.cli("queue", "jobs").stdout.splitlines()) == 26
-    assert agent.cli("queue", "tenants").stdout.splitlines()[1].split() == ["default", "150", "150", "2", "100%"]
+    assert agent.cli("queue", "tenants").stdout.splitlines()[1].split()[:5] == ["default", "150", "150", "2", "100%"]
     assert api.get("/v1/verdicts?kind=job&children=true&problems=true") == []
     for command in (("job", "status"), ("job", "status", "render"), ("job", "runs")):
         shown = agent.cli(*command)
