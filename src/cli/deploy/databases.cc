@@ -23,7 +23,7 @@ constexpr std::int64_t kDatabaseBackupsRetained = 14;
 /// The image reads the password only when it creates the database. Loopback clients need none.
 constexpr const char* kApplyPasswordScript = R"sh(
 exec psql -Xqw -h 127.0.0.1 -U "${POSTGRES_USER:-postgres}" -v ON_ERROR_STOP=1 -d template1 <<'END'
-\set password `printenv POSTGRES_PASSWORD`
+\set password `printf %s "$POSTGRES_PASSWORD"`
 alter role current_user password :'password';
 END
 )sh";

@@ -134,7 +134,7 @@ query() { PGDATABASE=$1 psql -XqAtw -c 'select count(*) from information_schema.
 if [ -n "$password" ]; then
   export PGPASSWORD="$password"
   query "$database" 2> /dev/null || psql -Xqw -v ON_ERROR_STOP=1 -d template1 <<'END'
-\set password `printenv PGPASSWORD`
+\set password `printf %s "$PGPASSWORD"`
 alter role current_user password :'password';
 END
   query "$database"
