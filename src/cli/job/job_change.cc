@@ -96,7 +96,11 @@ Result<int> run_start(Context& context, Api& api) {
     // A batch job that was interrupted goes on where it was. One that had finished runs again.
     if (Doc(versions[0])["Type"].text() == "batch") {
         const auto items = api.get({"job", job.id, "items"}, {{"summary", "true"}});
-        if (items && Doc(*items)["Stopped"].integer() > 0) {
+        const Doc last = items ? Doc(*items) : Doc();
+        const std::string status = last["Status"].text();
+        // A failed workflow has stopped items too: those of the steps that it did not reach.
+        const bool has_stopped_items = !is_workflow(versions[0]) && last["Stopped"].integer() > 0;
+        if (status == "stopped" || status == "running" || has_stopped_items) {
             request.insert_or_assign("Resume", true);
         }
     }

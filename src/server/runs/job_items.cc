@@ -263,6 +263,9 @@ JobItems job_items(
     ItemList list(job.namespace_, job.id, job.version, listed);
     for (const model::TaskGroup& group : job.task_groups) {
         const model::RunStep* step = attempts.step_of(group);
+        if (step != nullptr && step->state == model::StepState::Skipped) {
+            continue;
+        }
         const std::int64_t memory_mb = state::sum_of(group).memory_mb;
         for (std::uint32_t index = 0; const ItemAttempts* known = attempts.find(group.name, index);
              ++index) {
