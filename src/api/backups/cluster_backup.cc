@@ -7,6 +7,7 @@
 #include "api/status.h"
 #include "crypto/hash.h"
 #include "model/host_volume.h"
+#include "model/node.h"
 #include "server/backups/backup_databases.h"
 #include "server/runs/periodic.h"
 #include "wire/json.h"
@@ -31,6 +32,12 @@ std::optional<WallTime> backup_for_new_database(
     const bool is_first = record.backups.empty() && record.problems.empty();
     std::int64_t created = 0;
     for (const model::HostVolume& volume : context.state.host_volumes()) {
+        // This extra backup would fail while a volume is away, as it is just after a restore.
+        const model::Node* node = context.state.node(Uuid::parse(volume.node_id).value_or(Uuid()));
+        if (volume.state != model::kVolumeReady || node == nullptr ||
+            node->status != model::NodeStatus::Ready) {
+            return std::nullopt;
+        }
         const auto jobs = server::deployed_jobs(context.state, volume.namespace_, volume.name);
         if (jobs.database == nullptr || jobs.database->ttl) {
             continue;
