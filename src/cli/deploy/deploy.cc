@@ -4,6 +4,7 @@
 #include "base/strings.h"
 #include "cli/deploy/address.h"
 #include "cli/deploy/databases.h"
+#include "cli/deploy/engine_query.h"
 #include "cli/deploy/file_flags.h"
 #include "cli/deploy/generation.h"
 #include "cli/deploy/hook.h"
@@ -25,6 +26,7 @@
 #include "detect/dockerfile.h"
 #include "detect/generated_file.h"
 #include "detect/label.h"
+#include "drivers/engine/options/create.h"
 #include "io/files.h"
 
 #include <algorithm>
@@ -466,13 +468,10 @@ private:
         variables.merge(image_placeholders(file_));
         NL_TRY(const Value job, read_job_file(variables));
         NL_TRY(resolved_, resolve_images(context_, api_, id_, job, before_));
-        if (project() == nullptr) {
-            return {};
-        }
         std::vector<std::string> volumes;
         for (const Doc task : tasks_of_job(job)) {
             const std::string image = task["Config"]["image"].text();
-            const bool is_uploaded = image.starts_with(api::kImageHost);
+            const bool is_uploaded = project() != nullptr && image.starts_with(api::kImageHost);
             for (const std::string& path : resolved_.contains(image) ? resolved_.at(image).volumes
                                            : is_uploaded ? inspect_image(api_, image).volumes
                                                          : std::vector<std::string>()) {
@@ -481,10 +480,16 @@ private:
                 }
             }
         }
-        if (generated_) {
+        if (generated_ && project() != nullptr) {
             NL_TRY_VOID(complete_project(context_, api_, directory_, volumes, *generated_));
             file_ = generated_->file;
             return {};
+        }
+        // Pinning an image that already runs would by itself restart the job, and empty them.
+        for (const Doc task : volumes.empty() ? std::vector<Doc>() : tasks_of_job(before_)) {
+            if (!driver_map_option(task, "labels").contains(drivers::kImageIdLabel)) {
+                resolved_.erase(task["Config"]["image"].text());
+            }
         }
         for (const std::string& volume : volumes) {
             context_.ui().warn(fmt::format(
