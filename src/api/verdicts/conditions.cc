@@ -24,9 +24,8 @@ void add_silent_servers(const Context& c, std::vector<server::Condition>& out) {
             {.id = peer.name,
              .reason = fmt::format("the leader cannot reach it at {}", peer.address),
              .help = fmt::format(
-                 "Check that the machine is on, and run `nomad-lite doctor` there. Until it is "
-                 "back, the cluster tolerates one failure less. If the machine is lost, remove it: "
-                 "nomad-lite node remove {}",
+                 "Check that the machine is on, and that its agent runs and can reach the servers. "
+                 "If the machine is lost, remove it: nomad-lite node remove {}",
                  peer.name.substr(0, peer.name.rfind('.'))
              )}
         ));

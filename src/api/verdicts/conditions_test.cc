@@ -38,7 +38,11 @@ TEST_F(Conditions, EveryKindIsListedNotifiedRemindedOfAndResolved) {
     for (const server::ConditionRule& rule : server::condition_rules()) {
         SCOPED_TRACE(rule.name);
         const server::Condition condition = server::make_condition(
-            rule.kind, {.id = "it", .reason = "it is {broken}", .help = "Repair {it}."}
+            rule.kind,
+            {.namespace_ = rule.subject == "job" ? "default" : "",
+             .id = "it",
+             .reason = "it is {broken}",
+             .help = "Repair {it}."}
         );
         rig_.cluster.reported = std::make_shared<std::vector<server::Condition>>(1, condition);
         // An operation is listed only while its record exists, and an outage as its job's status.

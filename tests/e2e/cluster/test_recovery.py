@@ -66,7 +66,6 @@ def test_a_removed_node_and_a_copy_stop_and_keep_their_data():
 
         copy = Machine(cluster, "copy", ON_LOOPBACK.replace("127.0.0.1", "127.0.0.2"))
         copy.cli(*server.invite())
-        (copy.files.parent / "client").mkdir()
         for name in ("client-id", "secret-id"):
             shutil.copy(node.files.parent / "client" / name, copy.files.parent / "client")
         copy.start()
