@@ -200,7 +200,7 @@ def test_what_is_on_its_way_out_is_not_restarted(agent):
     api.wait_allocs("shrinks", lambda a: len(running(a)) == 2)
     agent.cli("job", "scale", "-detach", "shrinks", "web", "1")
     api.wait_allocs("shrinks", lambda a: [x for x in a if x["DesiredStatus"] == "stop" and x["ClientStatus"] == "running"])
-    agent.cli("job", "restart", "-yes", "shrinks")
+    assert "Restarting 1 allocation\n" in agent.cli("job", "restart", "-yes", "-no-shutdown-delay", "shrinks").stdout
     agent.cli("job", "stop", "-purge", "-detach", "-no-shutdown-delay", "shrinks")
 
 
