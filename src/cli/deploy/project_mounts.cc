@@ -140,9 +140,8 @@ Result<std::string> choose_node_for_paths(
         wanted.emplace_back(one.path);
     }
     NL_TRY(const Value answers, ask_engines(api, job, {{"Paths", wanted}}));
-    std::vector<Doc> nodes(
-        Doc(answers)["Nodes"].list().begin(), Doc(answers)["Nodes"].list().end()
-    );
+    const Doc answered = Doc{answers}["Nodes"];
+    std::vector<Doc> nodes(answered.list().begin(), answered.list().end());
     std::erase_if(nodes, [&](Doc node) {
         return !node["Error"].is_null() || (!current.empty() && node["NodeName"].text() != current);
     });
