@@ -333,8 +333,11 @@ def test_a_container_whose_start_was_not_recorded_is_gone_when_its_task_has_stop
     engine.call("POST", f"/containers/{container}/start")
     assert "running" in [one["State"] for one in engine.containers()]
     agent.start()
-    finished(agent, name)
-    assert engine.containers() == []
+    _, state = finished(agent, name)
+    assert "running" not in [one["State"] for one in engine.containers()]
+    # It was stopped like any other, so the node saw its exit, and removes it afterwards.
+    assert "Terminated" in [event["Type"] for event in state["Events"]], state["Events"]
+    until("the container to go", lambda: not engine.containers())
     purge(agent, name)
 
 
