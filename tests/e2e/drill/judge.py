@@ -39,6 +39,7 @@ MANUAL_WORK = {
 CORRECTION = r"corrected version|Correct the (cause|changed)"
 # A command is quoted, or ends its sentence.
 COMMAND = re.compile(r"([\"'`])nomad-lite (.*?)\1|nomad-lite ([a-z].*?)\.?$")
+FORK = re.compile(r"To restore them into a copy: nomad-lite (.*-fork)")
 ONLY_IF_LOST = re.compile(r"\b[Ii]f .* lost")
 SITE_JOBS = ("shop", "shop-postgres")
 
@@ -133,6 +134,8 @@ class Judge:
     def actions_for(self, problem):
         """Yields a description and a function for each piece of the advice that can be followed now, in the order of the text."""
         named = [one for one in self.members if re.search(rf"\b{one.name}\b", str(problem))]
+        if fork := FORK.search(problem.reason):
+            yield fork[1], lambda: self.restore_fork(*shlex.split(fork[1]))
         for sentence in re.split(r"(?<=\.) (?=[A-Z])", problem.help):
             for phrase, parts in MANUAL_WORK.items():
                 broken = [one for one in named if not one.is_lost and one.faults.keys() & parts]
@@ -144,6 +147,12 @@ class Judge:
                 continue
             for command in (quoted or plain for _, quoted, plain in COMMAND.findall(sentence)):
                 yield command, lambda command=command, named=named: self.run_advised(command, named)
+
+    def restore_fork(self, *words):
+        """A database that was cut off has committed something after its restore. The operator looks at the copy, and deletes it."""
+        self.must(*words)
+        (copy,) = [one for one in self.terminal().get("/v1/volumes?type=host") if one["Name"] == words[-1]]
+        self.must("volume", "delete", "-type", "host", copy["ID"])
 
     def correct(self):
         correction, self.correction = self.correction, None
