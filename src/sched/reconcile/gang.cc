@@ -1,5 +1,6 @@
 #include "sched/reconcile/gang.h"
 
+#include "model/runs/gang.h"
 #include "sched/reconcile/reschedule.h"
 
 #include <algorithm>
@@ -11,7 +12,6 @@ namespace nl::sched {
 namespace {
 
 constexpr std::string_view kStoppedWithGang = "alloc is stopped because its gang lost a member";
-constexpr std::string_view kStoppedByLeader = "alloc is stopped because its gang's leader finished";
 
 class GangReconciler {
 public:
@@ -48,7 +48,7 @@ public:
             if (is_intact && is_member(alloc)) {
                 ++counts_of(alloc).ignore;
             } else {
-                stop(alloc, has_leader_finished ? kStoppedByLeader : kStoppedWithGang);
+                stop(alloc, has_leader_finished ? model::kStoppedByGangLeader : kStoppedWithGang);
             }
         }
         if (is_intact || has_leader_finished ||

@@ -4,6 +4,7 @@
 #include "base/strings.h"
 #include "model/allocation/instance_data.h"
 #include "model/job/restart_modes.h"
+#include "model/runs/gang.h"
 #include "model/runs/steps.h"
 #include "overlay/callers.h"
 #include "server/evals/parent_gates.h"
@@ -541,8 +542,11 @@ private:
             return;
         }
         const auto failed = culprit();
-        const bool ended_well = newest_ && !newest_->server_terminal() &&
-                                newest_->client_status() == AllocClientStatus::Complete;
+        const bool has_leader_finished =
+            newest_ && newest_->desired_description() == model::kStoppedByGangLeader;
+        const bool ended_well =
+            has_leader_finished || (newest_ && !newest_->server_terminal() &&
+                                    newest_->client_status() == AllocClientStatus::Complete);
         if (seen_.states.kind == Kind::Service && is_current) {
             seen_.states.run = ended_well && !failed ? Run::Succeeded : Run::None;
         } else if (failed) {

@@ -1,5 +1,6 @@
 #include "state/queries/attempts.h"
 
+#include "model/runs/gang.h"
 #include "state/queries/items.h"
 
 #include <algorithm>
@@ -29,7 +30,8 @@ bool has_exited_by_itself(const model::TaskState& task) {
 
 bool has_done_its_work(const AllocView& alloc) {
     const bool is_complete = alloc.client_status() == model::AllocClientStatus::Complete;
-    if (!is_complete || !alloc.server_terminal()) {
+    const bool has_served_its_leader = alloc.desired_description() == model::kStoppedByGangLeader;
+    if (!is_complete || !alloc.server_terminal() || has_served_its_leader) {
         return is_complete;
     }
     // If it has been moved or replaced, its successor decides.
