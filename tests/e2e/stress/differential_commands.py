@@ -2,7 +2,8 @@
 """Runs the same random commands against nomad-lite and Nomad on two full nodes, each with its own command line. Needs root.
 
 It compares whether the command ends, its exit code, and the fewest instances that were in the catalog meanwhile. Where Nomad's command ends,
-ours must end with the same code. Where it does not, ours must end with 0. Ours must never serve with fewer instances.
+ours must end with the same code. Where it does not, ours must end with 0. Ours must never serve with fewer instances,
+except that a restart takes exactly one instance out for its shutdown_delay.
 --nomad may also name an earlier release of nomad-lite.
 """
 
@@ -175,7 +176,10 @@ def main():
                 ours, theirs = pool.map(lambda operator, trial=trial: operator.run(trial), operators)
             # A command of Nomad that never ends has not done its work, which may be why more instances serve.
             floor = theirs.fewest if theirs.code is not None else trial.count - 1
-            is_right = ours.code == (theirs.code or 0) and ours.fewest >= floor
+            # Nomad kills a task that it restarts at once. Ours leaves the catalog for its shutdown_delay first, one instance at a time.
+            waits_unlisted = trial.operation == "restart" and trial.delay > 0
+            serves_enough = ours.fewest == trial.count - 1 if waits_unlisted else ours.fewest >= floor
+            is_right = ours.code == (theirs.code or 0) and serves_enough
             faults += not is_right
             print(f"{'same' if is_right else 'DIFFERENT'}: {trial}: exit code {ours.code} with {ours.fewest} serving; "
                   f"Nomad: {theirs.code} with {theirs.fewest}", *([] if is_right else ["\n", ours.output, "\n", theirs.output]), flush=True)
