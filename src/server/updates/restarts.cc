@@ -86,7 +86,9 @@ std::map<std::string, GroupState> groups_of(
             state.deadline = time_to_stop(alloc.group()) + state::successor_deadline(alloc.group());
         }
         const bool is_well = state.capacity.add(snapshot, alloc, wall);
-        if (alloc.terminal() || sched::is_leaving(snapshot, alloc)) {
+        // A cancelled request must be withdrawn before the allocation can take another.
+        const bool is_requested = alloc.details().desired_transition.migrate.value_or(false);
+        if (alloc.terminal() || is_requested || sched::is_leaving(snapshot, alloc)) {
             ++state.in_progress;
         } else if (alloc.create_index() < restart.create_index) {
             (is_well ? state.available : state.unavailable).push_back(alloc);

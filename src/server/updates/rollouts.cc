@@ -72,7 +72,9 @@ void note(
     }
     ++state.live;
     const bool is_counted_on = state.capacity.add(snapshot, alloc, wall);
-    if (sched::is_leaving(snapshot, alloc)) {
+    // A cancelled request must be withdrawn before the allocation can take another.
+    const bool is_requested = alloc.details().desired_transition.migrate.value_or(false);
+    if (is_requested || sched::is_leaving(snapshot, alloc)) {
         // Its replacement will start with the new files.
         return;
     }
