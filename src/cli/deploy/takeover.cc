@@ -63,7 +63,7 @@ std::string adopting_volume(const JobData& data, Doc container, Doc mount) {
     return data.volumes.contains(mount["Volume"].text()) ? mount["Volume"].text() : "";
 }
 
-/// What the containers on one node stand in the way of.
+/// The conflicts with the containers on one node.
 struct Obstacles {
     std::set<std::string> containers;
     std::set<std::string> data;

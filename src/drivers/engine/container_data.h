@@ -34,7 +34,7 @@ struct ListedContainer {
 };
 
 bool is_anonymous_volume(std::string_view name);
-/// Returns true if `path` is `directory` or lies in it.
+/// Returns true if `path` is `directory` or is inside it.
 bool is_path_within(std::string_view path, std::string_view directory);
 
 Result<std::vector<ListedContainer>> list_containers(

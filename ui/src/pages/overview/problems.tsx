@@ -9,7 +9,7 @@ import { Help, LastError, stepOf, targetOf } from '../shared/verdict';
 
 const PROBLEMS_MAX = 30;
 
-/** Stands in for the servers' own report while the page only has data from before the leader was lost at `lost`. */
+/** Replaces the servers' own report while the page only has data from before the leader was lost at `lost`. */
 export const lostLeader = (lost: number): Subject => ({
   Kind: 'cluster',
   Namespace: '',
