@@ -1,6 +1,7 @@
 #include "agent/http_listeners.h"
 
 #include "agent/config/addresses/addresses.h"
+#include "agent/consul/consul_sink.h"
 #include "agent/http/http_guard.h"
 #include "agent/http/http_sink.h"
 #include "agent/http/server_headers.h"
@@ -22,6 +23,11 @@ namespace {
 constexpr std::size_t kConnectionsPerClient = 100;
 /// The grace period for in-flight responses at shutdown.
 constexpr Duration kResponseGracePeriod = milliseconds(200);
+
+/// The task socket serves these routes of Consul too, because the API has none with their paths.
+bool is_consul_key_or_session(std::string_view path) {
+    return path.starts_with("/v1/kv/") || path.starts_with("/v1/session/") || path == "/v1/txn";
+}
 
 }  // namespace
 
@@ -155,9 +161,23 @@ Result<void> HttpListeners::open_task_api(const std::string& path) {
             std::move(o),
             [this](api::Request request, std::shared_ptr<io::http::Responder> responder) {
                 request.headers.push_back({std::string(api::kTaskApiHeader), "1"});
+                std::shared_ptr<ResponseSink> reply;
+                if (is_consul_key_or_session(request.path)) {
+                    reply = std::make_shared<ConsulSink>(
+                        std::move(responder), request.param("stale").has_value()
+                    );
+                    if (auto refused = api::consul::translate_request(
+                            request, *pump_.backend().context().agent
+                        )) {
+                        reply->respond(std::move(*refused));
+                        return;
+                    }
+                } else {
+                    reply = std::make_shared<HttpSink>(std::move(responder));
+                }
                 handle_client_request(
                     std::move(request),
-                    std::make_shared<HttpSink>(std::move(responder)),
+                    std::move(reply),
                     [this](api::Request asked, std::shared_ptr<ResponseSink> sink) {
                         pump_.serve(std::move(asked), std::move(sink));
                     }
