@@ -13,20 +13,15 @@
 namespace nl::api {
 namespace {
 
-/// The leader's own entry may still describe its previous program.
-std::uint64_t supported_level(const Peer& peer, const Context& c) {
-    return peer.id == c.cluster.self ? state::kFeatureLevel : peer.feature_level;
-}
-
+/// Shows only what the servers have recorded, which they do within a second of their start. An
+/// estimate would not be the time at which the level rises.
 std::string upgrade_status_json(const Context& c) {
     server::LevelSchedule schedule;
     Value::List servers;
     for (const Peer& peer : c.cluster.peers) {
-        const bool is_outdated = peer.id == c.cluster.self && peer.upgrade_time.is_zero();
-        schedule.add(supported_level(peer, c), is_outdated ? c.agent->started : peer.upgrade_time);
+        schedule.add(peer.feature_level, peer.upgrade_time);
         servers.emplace_back(Value::Map{
-            {"Name", peer.name},
-            {"FeatureLevel", static_cast<std::int64_t>(supported_level(peer, c))}
+            {"Name", peer.name}, {"FeatureLevel", static_cast<std::int64_t>(peer.feature_level)}
         });
     }
     const std::uint64_t level = state::feature_level(c.state);
@@ -45,7 +40,8 @@ Outcome show_upgrade(const Request&, const PathValues&, const Context& c) {
 Outcome finalize_upgrade(const Request&, const PathValues&, const Context& c) {
     std::vector<std::string> behind;
     for (const Peer& peer : c.cluster.peers) {
-        if (supported_level(peer, c) < state::kFeatureLevel) {
+        // The leader's own entry may still describe its previous program.
+        if (peer.id != c.cluster.self && peer.feature_level < state::kFeatureLevel) {
             behind.push_back(peer.name);
         }
     }
