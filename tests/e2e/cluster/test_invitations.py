@@ -220,6 +220,23 @@ def test_a_node_comes_back_with_an_expired_certificate_while_the_cluster_knows_i
         until("the node that was invited anew", lambda: server.ready_nodes() == ["forgotten", "known"])
 
 
+def test_a_renewed_certificate_stays_bound_to_its_node():
+    def openssl(*words, given=None):
+        return subprocess.run(["openssl", *words], input=given, capture_output=True, check=True).stdout
+
+    with Cluster() as cluster:
+        server = Machine(cluster, "server").install("install", "-no-node")
+        node = Machine(cluster, "node").install(*server.invite())
+        (registered,) = until("the node", lambda: server.get("/v1/nodes"))
+        identity = node.files / "agent.pem"
+        public = openssl("pkey", "-pubout", "-in", identity)
+        request = {"Certificate": openssl("x509", "-in", identity).decode(), "PublicKey": public.decode(),
+                   "Signature": base64.b64encode(openssl("dgst", "-sha256", "-sign", identity, given=public)).decode()}
+        for other in ("", "11111111-2222-3333-4444-555555555555"):
+            renewed = server.cli("operator", "api", "-X", "PUT", "/v1/cluster/certificate", given=json.dumps(request | {"NodeID": other})).stdout
+            assert registered["ID"].encode() in openssl("x509", "-noout", "-text", given=json.loads(renewed)["Certificate"].encode())
+
+
 def test_a_cluster_survives_corrections_of_its_clock(tmp_path):
     def openssl(*words):
         return subprocess.run(["openssl", *words], cwd=tmp_path, capture_output=True, text=True, check=True).stdout
