@@ -5,6 +5,8 @@
 #include "state/queries/items.h"
 #include "state/queries/run_values.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -208,6 +210,42 @@ bool outputs_are_retained(
 }
 
 }  // namespace
+
+bool reads_outputs(const model::Job& job, std::string_view prefix) {
+    const auto is_source = [&](const model::TaskArtifact& artifact) {
+        return (artifact.getter_source + "/").starts_with(prefix);
+    };
+    return std::ranges::any_of(job.task_groups, [&](const model::TaskGroup& group) {
+        return std::ranges::any_of(group.tasks, [&](const model::Task& task) {
+            return std::ranges::any_of(task.artifacts, is_source);
+        });
+    });
+}
+
+bool needs_outputs_in_one_run(
+    const state::Snapshot& snapshot, const model::Job& job, const model::TaskGroup& group
+) {
+    bool has_older_node = false;
+    for (const model::Node& node : snapshot.nodes()) {
+        has_older_node = has_older_node || (node.status != model::NodeStatus::Down &&
+                                            !node.attributes.contains(kReusedOutputsAttribute));
+    }
+    if (!has_older_node || group.output.empty()) {
+        return false;
+    }
+    const std::string from_other_job = fmt::format(
+        "{}job.{}/{}/",
+        model::kOutputSource,
+        model::output_part(job.parent_id.empty() ? job.id : job.parent_id),
+        group.name
+    );
+    for (const state::JobRow& other : snapshot.jobs(job.namespace_)) {
+        if (reads_outputs(*other.job, from_other_job)) {
+            return true;
+        }
+    }
+    return reads_outputs(job, fmt::format("{}{}/", model::kOutputSource, group.name));
+}
 
 std::vector<model::ReusedItem> resumable_items(
     const state::Snapshot& snapshot,

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <string_view>
 #include <vector>
 
 namespace nl::server {
@@ -28,6 +29,18 @@ std::vector<model::ReusedItem> resumable_items(
     const Value::List* inputs,
     bool needs_values,
     WallTime now
+);
+
+/// Nodes with this attribute also fetch the files that a step's items have left in earlier runs.
+inline constexpr const char* kReusedOutputsAttribute = "nomad.reused_outputs";
+
+/// Returns true if the source of one of the job's artifacts, with a slash added, has this prefix.
+bool reads_outputs(const model::Job& job, std::string_view prefix);
+
+/// Returns true if the group's files must all be in one run, because an artifact reads them and a
+/// node lacks kReusedOutputsAttribute.
+bool needs_outputs_in_one_run(
+    const state::Snapshot& snapshot, const model::Job& job, const model::TaskGroup& group
 );
 
 /// A step that is ready to start.

@@ -3,6 +3,7 @@
 #include "model/runs/output.h"
 #include "model/runs/reused_outputs.h"
 #include "model/runs/steps.h"
+#include "server/runs/earlier_results.h"
 #include "server/runs/empty_lists.h"
 #include "state/queries/run_values.h"
 
@@ -37,62 +38,107 @@ ValueMap addresses_of(
     return out;
 }
 
-/// Adds the items that the step which `source` names has taken from earlier runs. It is a step of
-/// this run, or of another job's latest run.
-void add_reused_attempts(
-    const state::Snapshot& snapshot, const model::Run& own, std::string_view source, StringMap& out
+/// The step that an artifact reads.
+struct SourceStep {
+    /// "STEP" or "job.JOB/STEP".
+    std::string_view path{};
+    const model::RunStep* step{nullptr};
+};
+
+/// Finds the step in the run `own`, which may be null, or in another job's latest run.
+SourceStep source_step(
+    const state::Snapshot& snapshot,
+    const model::Job& job,
+    const model::Run* own,
+    std::string_view source
 ) {
     constexpr std::string_view kOtherJob = "job.";
-    const model::Run* run = &own;
+    if (!source.starts_with(model::kOutputSource)) {
+        return {};
+    }
+    source.remove_prefix(model::kOutputSource.size());
+    const model::Run* run = own;
     std::size_t begin = 0;
     if (source.starts_with(kOtherJob) && source.contains('/')) {
         begin = source.find('/') + 1;
         const std::string id =
             model::output_text(source.substr(kOtherJob.size(), begin - 1 - kOtherJob.size()));
-        const auto other = snapshot.job(own.namespace_, id);
+        const auto other = snapshot.job(job.namespace_, id);
         run = other == nullptr ? nullptr : snapshot.latest_run(*other);
     }
     const std::string_view path = source.substr(0, source.find('/', begin));
-    const model::RunStep* step =
-        run == nullptr ? nullptr : snapshot.run_step(run->id, path.substr(begin));
-    if (step != nullptr && !step->reused.empty()) {
-        out.insert_or_assign(
-            fmt::format("{}{}", model::kReusedOutputsKey, path),
-            model::reused_attempts(step->reused)
-        );
-    }
+    return {path, run == nullptr ? nullptr : snapshot.run_step(run->id, path.substr(begin))};
 }
 
-/// Returns the location of the input files that come from steps reused from an earlier run.
-StringMap results_of(
-    const state::Snapshot& snapshot,
-    const model::Job& job,
-    const model::Run& run,
-    const model::TaskGroup& group
+/// Returns true if items of the step have files outside the run that produced its result.
+bool has_files_in_several_runs(const state::Snapshot& snapshot, const model::RunStep& step) {
+    const model::Run* origin =
+        snapshot.run(step.taken_from.is_nil() ? step.run_id : step.taken_from);
+    return origin != nullptr &&
+           std::ranges::any_of(step.reused, [&](const model::ReusedItem& item) {
+               return item.job_create_index != origin->job_create_index ||
+                      item.job_version != origin->job_version;
+           });
+}
+
+/// An older node would silently fetch only the files of one run. This copy of the job makes it ask
+/// for a step that does not exist, whose name then explains the failure.
+std::shared_ptr<const model::Job> with_failing_artifact(
+    const model::Job& job, const std::string& source, std::string_view path
 ) {
-    StringMap out;
-    for (const model::Task& task : group.tasks) {
-        for (const model::TaskArtifact& artifact : task.artifacts) {
-            std::string_view source = artifact.getter_source;
-            if (!source.starts_with(model::kOutputSource)) {
-                continue;
-            }
-            source.remove_prefix(model::kOutputSource.size());
-            const std::string name(source.substr(0, source.find('/')));
-            add_reused_attempts(snapshot, run, source, out);
-            const model::RunStep* step = snapshot.run_step(run.id, name);
-            const model::Run* earlier = step == nullptr || step->taken_from.is_nil()
-                                            ? nullptr
-                                            : snapshot.run(step->taken_from);
-            if (earlier != nullptr) {
-                out.insert_or_assign(
-                    name,
-                    model::output_run_name(earlier->job_id, job.parent_id, earlier->job_version)
-                );
+    auto out = std::make_shared<model::Job>(job);
+    for (model::TaskGroup& group : out->task_groups) {
+        for (model::Task& task : group.tasks) {
+            for (model::TaskArtifact& artifact : task.artifacts) {
+                if (artifact.getter_source == source) {
+                    artifact.getter_source = fmt::format(
+                        "{}{} (resumed, so upgrade this node to read it)",
+                        model::kOutputSource,
+                        path
+                    );
+                }
             }
         }
     }
     return out;
+}
+
+/// Tells the allocation where earlier runs have left the files that its artifacts read.
+void locate_input_files(
+    protocol::AllocChanges& changes,
+    protocol::PushedAlloc& pushed,
+    const state::Snapshot& snapshot,
+    const state::AllocView& view,
+    const model::Run* run
+) {
+    const model::Job& job = view.job();
+    for (const model::Task& task : view.group().tasks) {
+        for (const model::TaskArtifact& artifact : task.artifacts) {
+            const auto [path, step] = source_step(snapshot, job, run, artifact.getter_source);
+            if (step == nullptr) {
+                continue;
+            }
+            const model::Run* earlier =
+                step->taken_from.is_nil() ? nullptr : snapshot.run(step->taken_from);
+            if (earlier != nullptr && path == step->name) {
+                pushed.alloc.run_outputs[step->name] =
+                    model::output_run_name(earlier->job_id, job.parent_id, earlier->job_version);
+            }
+            const model::Node* node = snapshot.node(view.node_id());
+            if (step->reused.empty() || node == nullptr) {
+                continue;
+            }
+            if (node->attributes.contains(kReusedOutputsAttribute)) {
+                pushed.alloc.run_outputs[fmt::format("{}{}", model::kReusedOutputsKey, path)] =
+                    model::reused_attempts(step->reused);
+            } else if (pushed.job != 0 && has_files_in_several_runs(snapshot, *step)) {
+                changes.jobs.push_back(with_failing_artifact(
+                    *changes.jobs.at(pushed.job - 1), artifact.getter_source, path
+                ));
+                pushed.job = changes.jobs.size();
+            }
+        }
+    }
 }
 
 /// The output values of a run's steps, as seen by each group.
@@ -197,7 +243,7 @@ void send_groups_only(protocol::AllocChanges& changes) {
 
 void add_run_input(protocol::AllocChanges& changes, const state::Snapshot& snapshot) {
     if (std::ranges::none_of(changes.jobs, [](const auto& job) {
-            return model::is_workflow(*job);
+            return model::is_workflow(*job) || reads_outputs(*job, model::kOutputSource);
         })) {
         return;
     }
@@ -205,11 +251,12 @@ void add_run_input(protocol::AllocChanges& changes, const state::Snapshot& snaps
     std::map<Uuid, GivenValues> values;
     for (protocol::PushedAlloc& pushed : changes.changed) {
         const auto view = snapshot.alloc(pushed.alloc.id);
-        if (!view || view->terminal() || !model::is_workflow(view->job())) {
+        if (!view || view->terminal()) {
             continue;
         }
         const model::Job& job = view->job();
-        const model::Run* run = snapshot.run_of_version(job);
+        const model::Run* run = model::is_workflow(job) ? snapshot.run_of_version(job) : nullptr;
+        locate_input_files(changes, pushed, snapshot, *view, run);
         if (run == nullptr) {
             continue;
         }
@@ -219,7 +266,6 @@ void add_run_input(protocol::AllocChanges& changes, const state::Snapshot& snaps
         }
         pushed.alloc.run_values = known->second.of(view->group());
         pushed.alloc.run_item = state::item_of(snapshot, *view, *run);
-        pushed.alloc.run_outputs = results_of(snapshot, job, *run, view->group());
         for (const model::Dependency& dependency : view->group().after) {
             const auto other =
                 std::ranges::find(job.task_groups, dependency.name, &model::TaskGroup::name);

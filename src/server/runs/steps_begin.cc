@@ -176,6 +176,9 @@ void Steps::reuse_items(
         return;
     }
     const model::TaskGroup& group = run.job->task_groups[number];
+    if (needs_outputs_in_one_run(snapshot, *run.job, group)) {
+        return;
+    }
     const Value::List* inputs = (step.items.is_null() ? group.each : step.items).as_list();
     step.reused = resumable_items(snapshot, *run.job, group, inputs, !of.next.empty(), wall);
     count_reused(run, number);

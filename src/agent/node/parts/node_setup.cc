@@ -9,6 +9,7 @@
 #include "io/log.h"
 #include "io/time_zones.h"
 #include "jobspec/publish_options.h"
+#include "server/runs/earlier_results.h"
 
 #include <algorithm>
 #include <utility>
@@ -132,6 +133,7 @@ client::NodeOptions node_options(const NodeSetup& setup, const env::BlobsLoaded&
     node.region = setup.options.region;
     node.alloc_root = setup.alloc_dir;
     node.node.attributes[std::string(jobspec::kPublishOptionsAttribute)] = "true";
+    node.node.attributes[server::kReusedOutputsAttribute] = "true";
     node.state_dir = setup.state_dir;
     for (const env::BlobRecord& record : loaded.records) {
         if (record.key == client::kMetaKey) {
