@@ -268,7 +268,8 @@ private:
     /// Returns false while a reservation that is not coming closer is suspended.
     bool is_in_force(Holder& holder, Instant now, WallTime wall);
     std::optional<Duration> expected_duration(const model::Job& job, const Line* line) const;
-    Duration patience() const;
+    /// Returns how long a job waits before it holds back later jobs that have no estimate.
+    Duration starvation_threshold() const;
     /// Returns true if work of this duration, which may be unknown, can use the reserved capacity.
     bool may_backfill(const Holder& holder, std::optional<Duration> duration, WallTime wall) const;
     /// Returns the longest run without a time limit that has ended while the job has waited.

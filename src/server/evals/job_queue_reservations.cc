@@ -29,9 +29,9 @@ constexpr std::int64_t kForecastRest = 20;
 constexpr Duration kCostPerRunningAlloc = microseconds(1);
 /// Without estimates, a job of equal priority reserves after so many typical run times. Reserving
 /// sooner idles the cluster, because nothing can be backfilled.
-constexpr std::int64_t kPatienceRuns = 10;
-constexpr Duration kPatienceMin = minutes(1);
-constexpr Duration kPatienceMax = hours(24);
+constexpr std::int64_t kStarvationRuns = 10;
+constexpr Duration kStarvationMin = minutes(1);
+constexpr Duration kStarvationMax = hours(24);
 /// Guessed ends keep receding, so a reservation that followed them might never be met. It is
 /// therefore fixed for a term, which doubles.
 constexpr Duration kFirstTerm = minutes(1);
@@ -89,13 +89,14 @@ void JobQueue::drop_holder(const JobKey& job) {
     }
 }
 
-Duration JobQueue::patience() const {
+Duration JobQueue::starvation_threshold() const {
     const auto typical = usage_.typical_duration();
-    return typical
-               ? std::clamp(
-                     std::min(*typical, kPatienceMax) * kPatienceRuns, kPatienceMin, kPatienceMax
-                 )
-               : kPatienceMax;
+    return typical ? std::clamp(
+                         std::min(*typical, kStarvationMax) * kStarvationRuns,
+                         kStarvationMin,
+                         kStarvationMax
+                     )
+                   : kStarvationMax;
 }
 
 Duration JobQueue::longest_run_while_waiting(const Waiter& waiter) const {
@@ -113,7 +114,8 @@ bool JobQueue::may_backfill(const Holder& holder, std::optional<Duration> durati
     }
     // A blocker with a distant time limit may be waiting for this very job. Each job that overruns
     // the guess raises it, so the holder cannot starve.
-    const Duration guess = std::max(patience(), longest_run_while_waiting(waiter_of(holder)) * 2);
+    const Duration guess =
+        std::max(starvation_threshold(), longest_run_while_waiting(waiter_of(holder)) * 2);
     return forecast.is_estimated && usage_.typical_duration() && guess <= forecast.start - wall;
 }
 
@@ -205,7 +207,7 @@ bool JobQueue::is_in_force(Holder& holder, Instant now, WallTime wall) {
     if (!holder.progress_at || (holder.forecast && is_certain(*holder.forecast, wall))) {
         holder.progress_at = now;
     }
-    holder.stall_limit = std::max({holder.stall_limit, kFirstStallLimit, patience()});
+    holder.stall_limit = std::max({holder.stall_limit, kFirstStallLimit, starvation_threshold()});
     if (now - *holder.progress_at >= holder.stall_limit) {
         holder.suspended_until = now + holder.stall_limit;
         holder.stall_limit = std::min(holder.stall_limit * 2, kDoublingMax);
@@ -356,7 +358,7 @@ std::optional<JobKey> JobQueue::add_reservations(
             continue;
         }
         const bool needs_estimates =
-            class_of(rank) == class_of(ahead.rank) && now - holder.since < patience();
+            class_of(rank) == class_of(ahead.rank) && now - holder.since < starvation_threshold();
         if (needs_estimates && (!duration || fair_rank(job.namespace_, rank) <
                                                  fair_rank(holder.job.first, ahead.rank))) {
             continue;
