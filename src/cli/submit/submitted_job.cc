@@ -26,8 +26,9 @@ constexpr int kSubmitExitStopped = 3;
 constexpr int kSubmitExitTimedOut = 124;
 constexpr int kSubmitExitBySignal = 128;
 constexpr std::int64_t kSubmitExitMax = 255;
-/// An array's counts change with every item, and each read costs the servers time.
+/// An array's counts change with every item, and each read costs the servers time for every item.
 constexpr Duration kArrayRefreshPause = milliseconds(100);
+constexpr Duration kArrayRefreshPausePerItem = microseconds(100);
 /// Each explained failure takes two requests.
 constexpr std::size_t kFailuresExplainedMax = 20;
 constexpr std::size_t kFailureTextWidth = 200;
@@ -151,7 +152,10 @@ private:
             if (counts["Succeeded"].integer() > reused) {
                 results_.poll(counts["JobVersion"].integer());
             }
-            context_.env().sleep(kArrayRefreshPause);
+            // The last items are watched closely, so that the command returns soon after them.
+            const std::int64_t size =
+                counts["Waiting"].integer() > 0 ? counts["Total"].integer() : 0;
+            context_.env().sleep(std::max(kArrayRefreshPause, kArrayRefreshPausePerItem * size));
         }
         NL_TRY(const Value response, watcher_.all());
         const Doc items(response);
