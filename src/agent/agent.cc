@@ -24,6 +24,7 @@
 #include "io/entropy.h"
 #include "io/files.h"
 #include "io/log.h"
+#include "server/verdicts/machine_condition.h"
 #include "telemetry/traces/tracer.h"
 #include "wire/value_json.h"
 
@@ -124,11 +125,13 @@ Result<void> Agent::begin() {
         batch_queue_->attach(server_->backend(), *pump_, audit_.get());
         NL_TRY_VOID(server_->start(http_advertised_, *pump_));
     }
+    if (c.consul_api) {
+        consul_ = std::make_unique<ConsulListeners>(*pump_, audit_);
+    }
     if (client_enabled_) {
         NL_TRY_VOID(begin_client());
     }
-    if (c.consul_api) {
-        consul_ = std::make_unique<ConsulListeners>(*pump_, audit_);
+    if (consul_) {
         std::optional<ConsulRegistrar::Options> node;
         if (client_) {
             const std::string& folder = data_dir_.empty() ? temporary_dir_ : data_dir_;
@@ -515,6 +518,9 @@ Result<void> Agent::begin_client() {
         pump_->serve(std::move(request), std::move(sink));
     };
     o.open_task_api = [this](const std::string& path) { return http_->open_task_api(path); };
+    if (consul_) {
+        o.agent_problems = [this] { return consul_->problems(); };
+    }
     o.on_session_change = [this] {
         housekeeping_->must_post([this] {
             metrics_due_ = {};
@@ -653,12 +659,29 @@ std::shared_ptr<const api::AgentView> Agent::make_view() const {
 
 void Agent::refresh() {
     static_cast<void>(housekeeping_->run_at(io::now() + kRefreshInterval, [this] { refresh(); }));
+    if (consul_) {
+        retry_consul_listeners();
+    }
     publish();
     if (options_.settings) {
         options_.settings->poll(*pump_, client_.get());
     }
     if (++refreshes_ == kRefreshesOfStart) {
         io::release_cold_code();
+    }
+}
+
+void Agent::retry_consul_listeners() {
+    if (const auto written = consul_->retry() ? write_addresses() : Result<void>(); !written) {
+        io::log_warn("agent", "{}", written.error().message);
+    }
+    // A node reports these problems itself.
+    if (!client_) {
+        std::vector<server::Condition> conditions;
+        for (const model::NodeProblem& problem : consul_->problems()) {
+            conditions.push_back(server::machine_condition(name_, "server", name_, problem));
+        }
+        server_->contexts().report("consul", std::move(conditions));
     }
 }
 

@@ -109,6 +109,7 @@ private:
     void begin_discovery();
     Result<void> write_addresses() const;
     void refresh();
+    void retry_consul_listeners();
     /// On the housekeeping thread, or before it starts.
     void watch_certificates(
         const std::optional<io::TlsOptions>& rpc, const std::optional<io::http::TlsOptions>& http

@@ -1,9 +1,7 @@
 #include "agent/consul/consul_listeners.h"
 
 #include "agent/config/addresses/addresses.h"
-#include "agent/config/features/consul_api_settings.h"
 #include "agent/consul/consul_sink.h"
-#include "agent/http/http_guard.h"
 #include "agent/http/server_headers.h"
 #include "api/consul/consul.h"
 #include "io/log.h"
@@ -38,61 +36,85 @@ Result<void> ConsulListeners::open(
     std::vector<std::string> names,
     const std::optional<ConsulRegistrar::Options>& node
 ) {
-    NL_TRY(const ConsulApiSettings settings, consul_api_settings(config));
-    const auto named = [](std::string_view key, const Error& error) {
-        return fail(
-            error.code,
-            "consul_api.{}: {}; if Consul still runs here, stop it or choose another port",
-            key,
-            error.message
-        );
-    };
-    if (!settings.http.empty()) {
-        if (node) {
-            registrar_ = ConsulRegistrar::open(pump_, *node);
-        }
-        io::http::ServerOptions options;
-        options.addresses = {settings.http};
-        uses_tls_ = tls && !is_on_this_machine(settings.http);
-        options.tls = uses_tls_ ? tls : std::nullopt;
-        if (const auto opened = open_http(config, std::move(options), std::move(names)); !opened) {
-            return named("http", opened.error());
-        }
-        io::log_info("consul", "serving the Consul HTTP API on {}", http_->addresses().front());
-        if (!is_on_this_machine(settings.http) && !has_acls(config)) {
-            io::log_warn(
-                "consul",
-                "ACLs are disabled: anyone who can reach {} can read and write all keys and "
-                "register services",
-                settings.http
-            );
-        }
+    const std::lock_guard lock(mutex_);
+    NL_TRY(settings_, consul_api_settings(config));
+    const bool is_local = is_on_this_machine(settings_.http);
+    if (!settings_.http.empty() && node) {
+        registrar_ = ConsulRegistrar::open(pump_, *node);
     }
-    if (!settings.dns.empty()) {
-        auto opened = ConsulDns::open(pump_, settings.dns, settings.dns_token);
-        if (!opened) {
-            return named("dns", opened.error());
+    http_options_.addresses = {settings_.http};
+    http_options_.tls = is_local ? std::nullopt : tls;
+    http_options_.bind_timeout = kPortBindTimeout;
+    // Prometheus opens a connection per service, so only an explicit limit applies.
+    const std::int64_t limit =
+        config.limits ? config.limits->http_max_conns_per_client.value_or(0) : 0;
+    http_options_.limits.connections_per_client_max =
+        static_cast<std::size_t>(std::max<std::int64_t>(limit, 0));
+    guard_.loopback_only = is_local;
+    guard_.names = std::move(names);
+    guard_.acl_enabled = has_acls(config);
+    NL_TRY_VOID(open_missing());
+    // A retry must not block its caller.
+    http_options_.bind_timeout = {};
+    for (const model::NodeProblem& problem : problems_) {
+        io::log_error("consul", "{}", problem.message);
+    }
+    return {};
+}
+
+bool ConsulListeners::retry() {
+    const std::lock_guard lock(mutex_);
+    const std::size_t missing = problems_.size();
+    return missing > 0 && open_missing() && problems_.size() < missing;
+}
+
+std::vector<model::NodeProblem> ConsulListeners::problems() const {
+    const std::lock_guard lock(mutex_);
+    return problems_;
+}
+
+Result<void> ConsulListeners::open_missing() {
+    std::vector<model::NodeProblem> problems;
+    for (const auto& [key, opened] :
+         {std::pair("http", open_http()), std::pair("dns", open_dns())}) {
+        if (opened) {
+            continue;
         }
-        dns_ = std::move(*opened);
+        const Error& error = opened.error();
+        if (error.code == ErrorCode::InvalidArgument) {
+            return fail(error.code, "consul_api.{}: {}", key, error.message);
+        }
+        problems.push_back(
+            {fmt::format("consul-{}-listener", key),
+             fmt::format(
+                 "The listener consul_api.{} is not open: {}. If Consul still runs here, stop it, "
+                 "or choose another port. The agent tries again every second.",
+                 key,
+                 error.message
+             ),
+             "sudo ss -ltunp",
+             true}
+        );
+    }
+    problems_ = std::move(problems);
+    return {};
+}
+
+Result<void> ConsulListeners::open_dns() {
+    if (!dns_ && !settings_.dns.empty()) {
+        NL_TRY(dns_, ConsulDns::open(pump_, settings_.dns, settings_.dns_token));
         io::log_info("consul", "serving DNS for .consul on {}", dns_->address());
     }
     return {};
 }
 
-Result<void> ConsulListeners::open_http(
-    const Config& config, io::http::ServerOptions options, std::vector<std::string> names
-) {
-    options.bind_timeout = kPortBindTimeout;
-    // Prometheus opens a connection per service, so only an explicit limit applies.
-    const std::int64_t limit =
-        config.limits ? config.limits->http_max_conns_per_client.value_or(0) : 0;
-    options.limits.connections_per_client_max =
-        static_cast<std::size_t>(std::max<std::int64_t>(limit, 0));
-    HttpGuard guard;
-    guard.loopback_only = is_on_this_machine(options.addresses.front());
-    guard.names = std::move(names);
-    guard.acl_enabled = has_acls(config);
-    const ApiPump::Answer answer = [&pump = pump_, registrar = std::weak_ptr(registrar_), guard](
+Result<void> ConsulListeners::open_http() {
+    if (http_ || settings_.http.empty()) {
+        return {};
+    }
+    const ApiPump::Answer answer = [&pump = pump_,
+                                    registrar = std::weak_ptr(registrar_),
+                                    guard = guard_](
                                        api::Request request, std::shared_ptr<ResponseSink> sink
                                    ) {
         if (auto refused = refuse_foreign(request, guard)) {
@@ -107,7 +129,7 @@ Result<void> ConsulListeners::open_http(
     NL_TRY(
         http_,
         io::http::HttpServer::start(
-            std::move(options),
+            http_options_,
             [this, answer](api::Request request, std::shared_ptr<io::http::Responder> responder) {
                 auto sink = std::make_shared<ConsulSink>(
                     std::move(responder), request.param("stale").has_value()
@@ -124,14 +146,29 @@ Result<void> ConsulListeners::open_http(
             }
         )
     );
+    io::log_info("consul", "serving the Consul HTTP API on {}", http_->addresses().front());
+    if (!guard_.loopback_only && !guard_.acl_enabled) {
+        io::log_warn(
+            "consul",
+            "ACLs are disabled: anyone who can reach {} can read and write all keys and "
+            "register services",
+            settings_.http
+        );
+    }
     return {};
 }
 
 Result<void> ConsulListeners::reload_tls(const io::http::TlsOptions& tls) {
-    return uses_tls_ ? http_->reload_tls(tls) : Result<void>();
+    const std::lock_guard lock(mutex_);
+    if (http_options_.tls) {
+        NL_TRY_VOID(http_ ? http_->reload_tls(tls) : Result<void>());
+        http_options_.tls = tls;
+    }
+    return {};
 }
 
 StringMap ConsulListeners::addresses() const {
+    const std::lock_guard lock(mutex_);
     StringMap out;
     if (http_) {
         out["consul_http"] = http_->addresses().front();

@@ -147,11 +147,15 @@ Result<void> NameServer::open_listener(Place& place, const std::string& address,
 }
 
 Result<void> NameServer::listen(const std::string& address, std::uint16_t port, bool is_bridge) {
+    const std::string key = join_port(address, port);
+    if (std::ranges::any_of(places_, [&](const auto& one) { return one->key == key; })) {
+        return {};
+    }
     auto place = std::make_unique<Place>();
     place->address = dns::address_bytes(address);
     place->port = port;
     place->is_bridge = is_bridge;
-    NL_TRY_VOID(open_listener(*place, join_port(address, port), join_port(address, port)));
+    NL_TRY_VOID(open_listener(*place, key, key));
     places_.push_back(std::move(place));
     return {};
 }
@@ -161,6 +165,7 @@ NamesReady NameServer::open() {
     const auto port = static_cast<std::uint16_t>(setup_.port);
     for (const std::string& address : setup_.addresses) {
         if (const auto opened = listen(address, port, false); !opened) {
+            out.listen_error = out.listen_error.empty() ? opened.error().message : out.listen_error;
             out.warnings.push_back(fmt::format(
                 "the DNS server failed to listen on {}: choose another port with client {{ dns {{ "
                 "port }} }}, or disable the listener with addresses = []",

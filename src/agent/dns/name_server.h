@@ -61,7 +61,7 @@ public:
     NameServer(const NameServer&) = delete;
     NameServer& operator=(const NameServer&) = delete;
 
-    /// Opens the listeners, reporting failures as warnings.
+    /// Opens the listeners that are not open yet, reporting failures as warnings.
     NamesReady open();
     /// Makes this server use a predecessor's sockets instead of opening new ones. Call before
     /// open().

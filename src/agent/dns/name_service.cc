@@ -251,6 +251,7 @@ void NameService::handle(BytesView frame) {
         {
             const std::lock_guard lock(mutex_);
             bridge_server_ = message->ready->bridge_server;
+            listen_error_ = message->ready->listen_error;
         }
         ready_.notify_all();
         options_.on_connected();
@@ -300,6 +301,11 @@ std::optional<model::DNSConfig> NameService::resolver_for(
     out.searches = machine.searches;
     out.options = machine.options;
     return out;
+}
+
+std::string NameService::listen_error() const {
+    const std::lock_guard lock(mutex_);
+    return listen_error_;
 }
 
 void NameService::add_metrics(api::Metrics& metrics, const StringMap& labels) const {

@@ -54,6 +54,8 @@ public:
         const std::string& net_ns, const std::string& alloc
     );
 
+    /// Returns NamesReady::listen_error.
+    std::string listen_error() const;
     void add_metrics(api::Metrics& metrics, const StringMap& labels) const;
 
 private:
@@ -77,6 +79,7 @@ private:
     /// The resolver address for containers, or empty if unavailable. Unset until the DNS process
     /// reports whether it is listening.
     std::optional<std::string> bridge_server_;
+    std::string listen_error_;
     NamesCounts counts_;
 
     io::peer::Reactor reactor_{"names"};

@@ -235,8 +235,16 @@ private:
         message.ready = ready_;
         message.follow = server_->follows();
         send(message);
-        // Report each warning only once.
-        ready_.warnings.clear();
+    }
+
+    /// Opens the listeners whose ports have become free.
+    void retry_listeners() {
+        if (NamesReady now = server_->open(); now.warnings.size() < ready_.warnings.size()) {
+            ready_ = std::move(now);
+            FromNames message;
+            message.ready = ready_;
+            send(message);
+        }
     }
 
     using Done = std::function<void(RegionNames::Instances)>;
@@ -273,8 +281,11 @@ private:
         }
     }
 
-    /// Sends the counters if they have changed.
+    /// Retries the listeners, and sends the counters if they have changed.
     void report() {
+        if (server_ && agent_ && !has_handed_over_ && !ready_.warnings.empty()) {
+            retry_listeners();
+        }
         if (server_ && agent_) {
             if (NamesCounts counts = server_->counts(); !(counts == told_)) {
                 FromNames message;

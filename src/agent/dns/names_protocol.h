@@ -119,7 +119,9 @@ struct NamesReady {
     std::string bridge_server;
     /// Warnings for the agent's log.
     std::vector<std::string> warnings;
-    NL_FIELDS(NamesReady, (1, bridge_server), (2, warnings))
+    /// The first of NamesSetup::addresses that is unavailable, and the reason.
+    std::string listen_error;
+    NL_FIELDS(NamesReady, (1, bridge_server), (2, warnings), (3, listen_error))
 };
 
 struct NamesCounts {

@@ -142,7 +142,7 @@ Result<void> ClientHostImpl::open() {
         loop_.feed(std::move(done));
     });
     setup_.rebooted = was_rebooted(setup_.state_dir);
-    NL_TRY_VOID(facts_.open(publisher_.get()));
+    NL_TRY_VOID(facts_.open(publisher_.get(), names_));
     NL_TRY_VOID(drivers_.open([this](client::NetworkDone done) {
         loop_.post([this, event = std::move(done)] { network_.network_done(event); });
     }));

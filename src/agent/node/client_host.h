@@ -9,6 +9,7 @@
 #include "agent/identity.h"
 #include "api/metrics.h"
 #include "io/grpc/tls_options.h"
+#include "model/node_problems.h"
 
 #include <atomic>
 #include <functional>
@@ -55,6 +56,8 @@ public:
         std::function<Result<void>(const std::string& path)> open_task_api;
         /// A session came up or went; any thread, must not block.
         std::function<void()> on_session_change;
+        /// Returns the problems of the agent's other parts. Any thread, until stop(); may be null.
+        std::function<std::vector<model::NodeProblem>()> agent_problems;
     };
 
     static Result<std::unique_ptr<ClientHost>> create(Options options);

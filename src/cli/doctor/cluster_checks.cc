@@ -226,7 +226,7 @@ private:
                 problem.name == "old-address" || problem.name == "devices" ||
                 problem.name == "bridge-rules" || problem.name == "load-balancer" ||
                 problem.name == "clear-text" || problem.name.starts_with("docker-disk") ||
-                problem.name == model::kDiskFullProblem;
+                problem.name.ends_with("-listener") || problem.name == model::kDiskFullProblem;
             if (needs_agent &&
                 std::ranges::count(report_.problems, problem.name, &model::NodeProblem::name) ==
                     0) {

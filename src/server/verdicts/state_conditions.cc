@@ -1,8 +1,8 @@
 #include "server/verdicts/state_conditions.h"
 
-#include "base/strings.h"
 #include "model/node_problems.h"
 #include "server/evals/queue_answers.h"
+#include "server/verdicts/machine_condition.h"
 #include "server/verdicts/outages.h"
 #include "server/verdicts/verdicts.h"
 
@@ -141,28 +141,7 @@ void add_machine_problems(
             problem.name == model::kDiskFullProblem) {
             continue;
         }
-        std::string_view reason = problem.message;
-        std::string help;
-        if (const std::size_t end = reason.find(". "); end != std::string_view::npos) {
-            help = std::string(reason.substr(end + 2)) + " ";
-            reason = reason.substr(0, end);
-        } else if (reason.ends_with('.')) {
-            reason.remove_suffix(1);
-        }
-        help += "On that machine, run: ";
-        help += problem.fix.empty() ? "sudo nomad-lite doctor"
-                                    : strings::replace_all(problem.fix, "\n", " && ");
-        Condition one = make_condition(
-            ConditionKind::Machine,
-            {.id = fmt::format("{}/{}", node.id.str(), problem.name),
-             .name = node.name,
-             .title = fmt::format("the problem \"{}\" of node \"{}\"", problem.name, node.name),
-             .reason = std::string(reason),
-             .help = std::move(help)}
-        );
-        one.subject.verdict.cause = problem.name;
-        one.notice.text = fmt::format("node \"{}\": {}", node.name, one.subject.verdict.reason);
-        out.push_back(std::move(one));
+        out.push_back(machine_condition(node.id.str(), "node", node.name, problem));
     }
 }
 

@@ -1,12 +1,22 @@
 """The cluster's own problems reach the overview, `top`, `doctor`, metrics and notifications alike."""
+import contextlib
 import http.server
 import json
+import shutil
 import socket
 import threading
+from pathlib import Path
 
+import netns
+import pytest
+from consul_client import Consul
+from dns_client import ask
+from fake_engine import FakeEngine
 from harness import Cluster, until
 from observability.test_notifications import Webhook, webhook
 from private_network import long_test
+
+needs_root = pytest.mark.skipif(bool(netns.why_not()), reason=netns.why_not() or "")
 
 
 def listed_everywhere(agent, cause):
@@ -47,13 +57,66 @@ def test_the_return_of_the_quorum_is_notified():
 
 
 def test_a_taken_port_is_a_condition_until_it_is_free():
-    with socket.create_server(("127.0.0.1", 0)) as taken, Cluster() as cluster:
-        port = taken.getsockname()[1]
-        agent = cluster.ready(client=f'publish {{\n  http = "127.0.0.1:{port}"\n}}\n')
-        assert str(port) in listed_everywhere(agent, "load-balancer")["Verdict"]["Reason"]
+    with contextlib.ExitStack() as taken, Cluster() as cluster:
+        causes = ("load-balancer", "dns-listener", "consul-http-listener", "consul-dns-listener")
+        site, dns, consul_http, consul_dns = ports = [taken.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in causes]
+        agent = cluster.ready(f'consul_api {{\n  http = "127.0.0.1:{consul_http}"\n  dns = "127.0.0.1:{consul_dns}"\n}}\n',
+                              f'publish {{\n  http = "127.0.0.1:{site}"\n}}\ndns {{\n  port = {dns}\n  bridge = false\n}}\n')
+        for cause, port in zip(causes, ports, strict=True):
+            assert str(port) in listed_everywhere(agent, cause)["Verdict"]["Reason"]
         taken.close()
-        until("the port to be used", lambda: agent.api().get("/v1/services/published")["HTTP"] == [port])
+        until("the conditions' end", lambda: not agent.api().get("/v1/overview")["Problems"])
+        until("the published port", lambda: agent.api().get("/v1/services/published")["HTTP"] == [site])
+        assert Consul(agent).get("status/leader") and ask(("127.0.0.1", consul_dns), "consul.service.consul").values()
+        assert ask(("127.0.0.1", dns), "nothing.service.nomad").values() == []
+
+
+def test_a_server_without_a_node_reports_its_taken_port():
+    with socket.create_server(("127.0.0.1", 0)) as taken, Cluster() as cluster:
+        (server,) = cluster.start_servers(1, agent=f'consul_api {{\n  http = "127.0.0.1:{taken.getsockname()[1]}"\n  dns = "127.0.0.1:0"\n}}\n')
+        until("the condition", lambda: "consul_api.http is not open" in server.cli("top", "-once").stdout)
+        taken.close()
+        until("the listener", lambda: Consul(server).get("status/leader"))
+        until("the condition's end", lambda: not server.api().get("/v1/overview")["Problems"])
+
+
+@contextlib.contextmanager
+def small_disk(path):
+    """Mounts a disk of 160 MB, and yields a function that fills it or frees it again."""
+    def fill(is_full):
+        with open(path / "other-data", "wb") as file:
+            file.write(bytes(shutil.disk_usage(path).free - 2**20 if is_full else 0))
+
+    path.mkdir()
+    netns.run("mount", "-t", "tmpfs", "-o", "size=160m", "none", str(path))
+    try:
+        yield fill
+    finally:
+        netns.run("umount", "--lazy", str(path))
+
+
+@needs_root
+def test_dockers_own_full_disk_is_a_condition(tmp_path):
+    root = tmp_path / "docker"
+    with small_disk(root) as fill, Cluster() as cluster, contextlib.closing(FakeEngine(f"{cluster.folder}/engine.sock", root=str(root))) as engine:
+        agent = cluster.ready(f'plugin "docker" {{\n  config {{\n    endpoint = "unix://{engine.path}"\n  }}\n}}\n')
+        fill(True)
+        listed_everywhere(agent, "docker-disk-full")
+        fill(False)
         until("the condition's end", lambda: not agent.api().get("/v1/overview")["Problems"])
+
+
+@needs_root
+def test_a_server_notifies_without_a_writable_disk():
+    with Webhook().listen() as hook, Cluster() as cluster, small_disk(Path(cluster.folder, "server1")) as fill:
+        (server,) = cluster.start_servers(1, agent=webhook(hook.port))
+        server.api().wait_leader()
+        fill(True)
+        until("a refused write", lambda: server.cli("namespace", "apply", "more", check=False).returncode != 0)
+        listed_everywhere(server, "server-disk-full")
+        until("the notification", lambda: hook.about(kind="server-disk-full"))
+        fill(False)
+        until("its end", lambda: hook.about(kind="server-disk-full")[-1]["notices"][0]["resolved"], 60)
 
 
 def test_doctor_shows_why_the_agent_exited(tmp_path):

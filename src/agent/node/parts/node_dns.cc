@@ -90,6 +90,26 @@ std::optional<model::DNSConfig> NodeDns::resolver_for(
     return names_ ? names_->resolver_for(net_ns, alloc) : std::nullopt;
 }
 
+std::vector<model::NodeProblem> NodeDns::problems() const {
+    // Several agents on one machine share the default port, which hardly any of them needs.
+    const ValueMap& block = setup_->options.config.dns;
+    const bool is_wanted = block.contains("port") || block.contains("addresses");
+    const std::string error = names_ && is_wanted ? names_->listen_error() : "";
+    if (error.empty()) {
+        return {};
+    }
+    return {
+        {"dns-listener",
+         fmt::format(
+             "The DNS server cannot listen on {}. Stop the program that uses the port, or change "
+             "the dns settings. The agent tries again every second.",
+             error
+         ),
+         "sudo ss -ltunp",
+         true}
+    };
+}
+
 void NodeDns::add_metrics(api::Metrics& metrics, const StringMap& labels) const {
     if (names_) {
         names_->add_metrics(metrics, labels);

@@ -44,6 +44,8 @@ public:
         const std::string& net_ns, const std::string& alloc
     );
     /// Thread-safe until stop().
+    std::vector<model::NodeProblem> problems() const;
+    /// Thread-safe until stop().
     void add_metrics(api::Metrics& metrics, const StringMap& labels) const;
 
 private:

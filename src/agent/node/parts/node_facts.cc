@@ -1,14 +1,15 @@
 #include "agent/node/parts/node_facts.h"
 
 #include "agent/config/client_options.h"
+#include "agent/node/parts/problem_monitor.h"
+#include "drivers/fingerprint/declared_devices.h"
 #include "drivers/fingerprint/slow.h"
 #include "io/log.h"
 #include "model/agent_service.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
-#include "agent/node/parts/problem_monitor.h"
-#include "drivers/fingerprint/declared_devices.h"
 
 namespace nl::agent {
 namespace {
@@ -28,7 +29,7 @@ std::vector<std::string> denied_fingerprints(const ClientConfig& config) {
 
 }  // namespace
 
-Result<void> NodeFingerprinter::open(const Publisher* publisher) {
+Result<void> NodeFingerprinter::open(const Publisher* publisher, const NodeDns& dns) {
     publisher_ = publisher;
     const Map<PluginConfig>& plugins = setup_->options.plugins;
     const auto block = plugins.find("devices");
@@ -40,12 +41,21 @@ Result<void> NodeFingerprinter::open(const Publisher* publisher) {
         monitor.checks.ports.clear();
     }
     monitor.repair_network = [this] { return drivers_->registry().network().repair(); };
-    monitor.other_problems = [publisher] {
-        return publisher != nullptr ? publisher->problems() : std::vector<model::NodeProblem>();
+    monitor.other_problems = [this, &dns] {
+        std::vector<model::NodeProblem> out = dns.problems();
+        if (publisher_ != nullptr) {
+            std::ranges::move(publisher_->problems(), std::back_inserter(out));
+        }
+        if (setup_->options.agent_problems) {
+            std::ranges::move(setup_->options.agent_problems(), std::back_inserter(out));
+        }
+        return out;
     };
     monitor.docker_directory = [this] { return drivers_->docker_directory(); };
     monitor.on_change = [this, declared = monitor.devices](StringMap attributes) {
-        loop_->post([this, problems = std::move(attributes), devices = drivers::configured_devices(declared)] {
+        loop_->post([this,
+                     problems = std::move(attributes),
+                     devices = drivers::configured_devices(declared)] {
             problem_attributes_ = problems;
             configured_devices_ = devices.value_or(configured_devices_);
             publish_fingerprint();

@@ -5,6 +5,7 @@
 // The node's loop, the drivers and the secret plugins must remain valid until stop(). The owner
 // calls open(), start() and stop().
 
+#include "agent/node/parts/node_dns.h"
 #include "agent/node/parts/node_drivers.h"
 #include "agent/node/parts/node_loop.h"
 #include "agent/node/parts/node_setup.h"
@@ -28,7 +29,7 @@ public:
 
     /// Reads the devices defined in the configuration. `publisher` may be null. Errors:
     /// InvalidArgument for invalid configured devices.
-    Result<void> open(const Publisher* publisher);
+    Result<void> open(const Publisher* publisher, const NodeDns& dns);
     /// Starts the slow fingerprints, which are reported when they finish.
     void start();
     /// Waits for the background thread.
