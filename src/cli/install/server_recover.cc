@@ -51,7 +51,9 @@ void print_steps_after_recovery(const Context& context, const QuorumStatus& quor
     if (quorum.up.size() > 1) {
         context.line("Run this command on the other remaining servers too.");
     }
-    context.line("\nKeep the lost servers switched off until you have removed them:");
+    context.line("\nServers that have only changed their addresses rejoin, and must not be removed."
+    );
+    context.line("Keep the lost servers switched off until you have removed them:");
     for (const QuorumStatus::Server& server : quorum.missing) {
         context.line(
             "    nomad-lite node remove {}", server.name.substr(0, server.name.rfind('.'))
