@@ -16,8 +16,6 @@ namespace nl::agent {
 namespace {
 
 constexpr Duration kBalancerCheckInterval = seconds(1);
-/// The first handshake with a node takes a few seconds.
-constexpr Duration kClearTextReportedAfter = seconds(10);
 constexpr std::size_t kClearTextNodesNamedMax = 5;
 
 }  // namespace
@@ -147,7 +145,7 @@ void Publisher::check_balancer() {
     loop_.run_at(io::now() + kBalancerCheckInterval, [this] { check_balancer(); });
 }
 
-std::optional<model::NodeProblem> Publisher::clear_text_problem() {
+std::optional<model::NodeProblem> Publisher::clear_text_problem() const {
     std::set<std::string> nodes;
     for (const routing::Entry& entry : table_->entries()) {
         for (const routing::Target& target : entry.targets) {
@@ -159,11 +157,6 @@ std::optional<model::NodeProblem> Publisher::clear_text_problem() {
         }
     }
     if (nodes.empty()) {
-        clear_text_since_.reset();
-        return std::nullopt;
-    }
-    clear_text_since_ = clear_text_since_.value_or(io::now());
-    if (io::now() < *clear_text_since_ + kClearTextReportedAfter) {
         return std::nullopt;
     }
     return model::NodeProblem{

@@ -62,7 +62,7 @@ private:
     void publish();
     /// Periodically restarts a failed process, and expires old instances.
     void check_balancer();
-    std::optional<model::NodeProblem> clear_text_problem();
+    std::optional<model::NodeProblem> clear_text_problem() const;
     CertificateWatch::Uses install_certificates(const CertificateSet& set);
     void log_route_changes(const routing::Table& before, const routing::Table& after) const;
 
@@ -86,7 +86,6 @@ private:
     bool is_complete_{false};
     bool has_changed_{false};
     bool is_balancer_up_{true};
-    std::optional<Instant> clear_text_since_;
     routing::Routes routes_;
     std::shared_ptr<const routing::Table> table_;
 

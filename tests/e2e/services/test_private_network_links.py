@@ -103,6 +103,29 @@ def test_nodes_behind_nat_use_the_relay():
 
 
 @long_test
+def test_clear_text_from_the_load_balancer_is_a_condition():
+    def causes():
+        return [one["Verdict"]["Cause"] for one in a.api("/v1/overview")["Problems"] or []]
+
+    def is_in_clear_text():
+        with a.capture() as packets:
+            until("the published service", lambda: web.id in a.sh("curl -s --noproxy '*' http://10.9.0.1/confidential"))
+        return b"confidential" in packets
+
+    with Site(2) as site:
+        a, b = site.machine("a", 'client {\npublish {\nhttp = "0.0.0.0:80"\n}\n}\n'), site.machine("b")
+        b.sh("iptables -A INPUT -i eth0 -p udp -j DROP; iptables -A OUTPUT -o eth0 -p udp -j DROP")
+        site.install()
+        web = site.run("web", "b", "publish {}")
+        assert is_in_clear_text()
+        with within(10):
+            until("the condition", lambda: "clear-text" in causes())
+        b.sh("iptables -F INPUT; iptables -F OUTPUT")
+        until("its end", lambda: "clear-text" not in causes())
+        assert not is_in_clear_text()
+
+
+@long_test
 def test_links_recover_and_a_lost_node_is_removed():
     with Site(2) as site:
         a, b = site.machine("a"), site.machine("b")
