@@ -31,15 +31,16 @@ BETWEEN_READINGS = 2
 
 # Advice that is not a command, and the parts of the named machines that it repairs.
 MANUAL_WORK = {
-    r"machine is on|Bring th\w+ node back|Start the missing servers|Make that node (available|ready)": ("cable", "power", "agent"),
+    r"machine is on|Bring th\w+ node back|Start the (missing )?servers|Make that node (available|ready)": ("cable", "power", "agent"),
     r"Allow UDP port 4649": ("udp",),
     r"Free space": ("disk",),
     r"Fix the driver": ("docker",),
 }
 CORRECTION = r"corrected version|Correct the (cause|changed)"
-# A command is quoted, or ends its sentence.
-COMMAND = re.compile(r"([\"'`])nomad-lite (.*?)\1|nomad-lite ([a-z].*?)\.?$")
+# A command is quoted, is followed by another, or ends its sentence.
+COMMAND = re.compile(r"([\"'`])nomad-lite (.*?)\1|nomad-lite ([a-z].*?)(?: &&|\.?$)")
 FORK = re.compile(r"To restore them into a copy: nomad-lite (.*-fork)")
+READ_ORDERS = """gosu 999:999 sh -ec 'pg_ctl start -o "-c archive_mode=off" >&2; psql -U app -XAtc "select id from orders"'"""
 ONLY_IF_LOST = re.compile(r"\b[Ii]f .* lost")
 SITE_JOBS = ("shop", "shop-postgres")
 
@@ -62,12 +63,16 @@ class Judge:
         self.choices = random.Random(seed)
         self.began, self.clock = time.time(), threading.Event()
         self.members, self.removed = [], []
+        # Says of each machine that the cluster should have whether it is a server.
+        self.roles = ()
         # Pairs of a time and a function, for faults that end by themselves.
         self.timers = []
         # Undoes the operator's last mistake, once the status asks for that.
         self.correction = None
         # A restore may lose rows only if the operator chose it, or if the database's machine is lost.
         self.may_lose_rows = False
+        # Until this time, the servers were off, and could report nothing.
+        self.blind_until = 0.0
         self.notices, self.messages_read, self.open_outages, self.shown = [], 0, {}, []
 
     def note(self, text):
@@ -81,6 +86,13 @@ class Judge:
 
     def working(self):
         return [one for one in self.members if not one.faults.keys() & {"power", "cable", "agent"}]
+
+    def missing_roles(self):
+        self.update_members()
+        return list((collections.Counter(self.roles) - collections.Counter(one.is_server for one in self.members)).elements())
+
+    def add_missing_machines(self):
+        raise NotImplementedError
 
     def terminal(self, *avoided):
         """Returns a server on which to run a command."""
@@ -143,15 +155,24 @@ class Judge:
                     yield f"{sentence} ({', '.join(map(str, broken))})", lambda broken=broken, parts=parts: [one.repair(*parts) for one in broken]
             if self.correction and re.search(CORRECTION, sentence):
                 yield sentence, self.correct
+            if "add a node" in sentence and self.missing_roles():
+                yield sentence, self.add_missing_machines
             if ONLY_IF_LOST.search(sentence) and not any(one.is_lost for one in named or self.members):
                 continue
             for command in (quoted or plain for _, quoted, plain in COMMAND.findall(sentence)):
                 yield command, lambda command=command, named=named: self.run_advised(command, named)
 
     def restore_fork(self, *words):
-        """A database that was cut off has committed something after its restore. The operator looks at the copy, and deletes it."""
+        """A database that was cut off has committed something after its restore. The operator takes those rows from a copy, and deletes it."""
         self.must(*words)
         (copy,) = [one for one in self.terminal().get("/v1/volumes?type=host") if one["Name"] == words[-1]]
+        (machine,) = [one for one in self.members if one.name == self.terminal().get(f"/v1/node/{copy['NodeID']}")["Name"]]
+        path = self.terminal().get(f"/v1/volume/host/{copy['ID']}")["HostPath"]
+        rows = machine.sh(f"docker run --rm --network none -v {path}:/data -e PGDATA=/data/pgdata postgres:17 {READ_ORDERS}").stdout.split()
+        recovered = (self.client.confirmed.keys() & map(int, rows)) - set(self.client.stored(machine) or [])
+        self.note(f"the copy has {len(recovered)} confirmed rows that the database lacks")
+        for order in recovered:
+            del self.client.confirmed[order]
         self.must("volume", "delete", "-type", "host", copy["ID"])
 
     def correct(self):
@@ -207,6 +228,13 @@ class Judge:
         self.notices += new
         return new
 
+    def wait_for_notice(self, kind, since):
+        timer = Timer(since)
+        while not any(one["kind"] == kind and one["received"] >= since and not one.get("resolved") for one in self.notices):
+            assert not timer.exceeds(REPORTED_WITHIN), f"no notification of the kind {kind} was sent"
+            self.clock.wait(BETWEEN_READINGS)
+            self.read_notifications()
+
     def unreported(self, problems, since):
         """Returns what has not yet told the operator that the site is down."""
         in_status = any(one.name in SITE_JOBS or one.name.startswith("link of") for one in problems)
@@ -259,7 +287,7 @@ class Judge:
             down_since = self.client.failing_since([one for one in self.members if "cable" not in one.faults])
             if bool(down_since) != bool(outage):
                 self.note(f"the site is down: {self.client.attempts[-1].error}" if down_since else "the site is up")
-                outage = down_since and Timer(down_since)
+                outage = down_since and Timer(max(down_since, self.blind_until))
             first_problem = (first_problem or time.time()) if problems else None
             if outage and any(one.word == "error" and "leader" in one.reason for one in problems):
                 # The error is the report. Nothing else can be reported until there is a leader again.

@@ -3,6 +3,7 @@
 import contextlib
 import glob
 import os
+import shutil
 import signal
 import subprocess
 import threading
@@ -18,9 +19,14 @@ from private_network import Place
 SUBNET = "10.9.0"
 # The client, the webhook and the store are at this address. It is the machines' gateway, and has no route to anywhere else.
 OUTSIDE = f"{SUBNET}.254"
-DISK_SIZE = "20g"
+DISK_BYTES = 20 * 2**30
+# The disk is 83% full. At 85%, the node would ask for attention.
+FREE_BYTES = DISK_BYTES * 17 // 100
+# The memory has room for the database, its backup and one instance of the site.
 SETTINGS = """client {
   cpu_total_compute = 8000
+  memory_total_mb   = 890
+  cgroup_parent     = "%s"
   publish {
     http = "0.0.0.0:80"
   }
@@ -45,6 +51,8 @@ mount --bind resolv.conf "$resolver"
 mkdir -p /var/lib/cni var/lib/cni
 mount --bind var/lib/cni /var/lib/cni
 hostname "$1"
+cat /proc/sys/kernel/random/uuid > /run/boot_id
+mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
 # Docker sets the FORWARD policy only if it has to enable forwarding.
 sysctl -qw net.ipv4.ip_forward=0
 touch booted
@@ -71,7 +79,7 @@ class Computer(Machine):
     """`faults` maps each part that is broken to the function that repairs it. Nothing repairs a machine that `is_lost`."""
 
     def __init__(self, room, number, is_server):
-        super().__init__(room, f"m{number}", SETTINGS + room.settings)
+        super().__init__(room, f"m{number}", SETTINGS % f"{Path(room.folder).name}-m{number}.slice" + room.settings)
         self.room, self.number, self.is_server = room, number, is_server
         self.address, self.cable = f"{SUBNET}.{number}", f"v{number}"
         self.faults, self.is_lost, self.init, self.stopped = {}, False, None, False
@@ -79,7 +87,12 @@ class Computer(Machine):
         self.environment |= {"HOME": str(self.root), "TZ": "UTC"}
         self.disk = self.root / "var/lib"
         self.disk.mkdir(parents=True)
-        netns.run("mount", "-t", "tmpfs", "-o", f"size={DISK_SIZE},mode=755", "none", str(self.disk))
+        # The image is sparse, so the space that leave_free() takes costs nothing.
+        image = str(self.root / "disk.img")
+        netns.run("truncate", f"--size={DISK_BYTES}", image)
+        netns.run("mkfs.ext4", "-q", "-m", "0", "-O", "^has_journal", image)
+        netns.run("mount", "-o", "loop,nobarrier,noinit_itable", image, str(self.disk))
+        self.leave_free(FREE_BYTES)
         write(self.root, {"resolv.conf": f"nameserver {OUTSIDE}\n", "docker.enabled": ""})
         Path(self.log_path).touch()
         self.power_on()
@@ -128,8 +141,14 @@ class Computer(Machine):
         if self.init:
             self.room.outside.sh(f"ip link set {self.cable} {'master br0' if is_plugged else 'nomaster'}")
 
-    def resize_disk(self, size):
-        netns.run("mount", "-o", f"remount,size={size}", str(self.disk))
+    def leave_free(self, size):
+        """Grows or shrinks a file of other data, so that this many bytes of the disk are free."""
+        with open(self.disk / "other-data", "ab") as file:
+            wanted = file.tell() + shutil.disk_usage(self.disk).free - size
+            file.truncate(min(file.tell(), wanted))
+            # A task may have taken the last blocks meanwhile.
+            with contextlib.suppress(OSError):
+                os.posix_fallocate(file.fileno(), 0, wanted)
 
     def signal(self, service, name):
         """Sends a signal to a service that is running, and waits for its end."""
@@ -176,9 +195,8 @@ class Room(netns.NetCluster):
     def __exit__(self, kind, value, trace):
         for machine in self.servers:
             machine.power_off()
-        allocations = [path.name for path in Path(self.folder).glob("*/var/lib/nomad-lite/alloc/*-*")]
-        for name in (Path(self.folder).name + "-*/*", Path(self.folder).name + "-*", *(f"nomad.slice/**/{one}*" for one in allocations)):
-            for group in glob.glob(f"/sys/fs/cgroup/{name}/", recursive=True) + glob.glob(f"/sys/fs/cgroup/*/{name}/", recursive=True):
-                with contextlib.suppress(OSError):
-                    os.rmdir(group)
+        own = Path(self.folder).name + "-*/**"
+        for group in sorted(glob.glob(f"/sys/fs/cgroup/{own}/", recursive=True) + glob.glob(f"/sys/fs/cgroup/*/{own}/", recursive=True), reverse=True):
+            with contextlib.suppress(OSError):
+                os.rmdir(group)
         super().__exit__(kind, value, trace)

@@ -36,13 +36,12 @@ Attempt = collections.namedtuple("Attempt", "machine began ended error")
 class Client:
     """Places orders through every machine, as visitors do who have different DNS records. It also keeps using removed machines."""
 
-    def __init__(self, outside):
+    def __init__(self, outside, interval=SECONDS_BETWEEN_ORDERS):
+        self.interval = interval
         self.outside, self.ids, self.done, self.threads = outside, itertools.count(1), threading.Event(), []
         self.attempts = []
         # The confirmed orders, by ID.
         self.confirmed = {}
-        # The time before which a machine gets no request, and a response from it is not awaited.
-        self.avoided = {}
 
     def __enter__(self):
         return self
@@ -58,15 +57,11 @@ class Client:
 
     def keep_ordering(self, machine):
         netns.enter(self.outside.namespace)
-        pause = machine.number * 0.7 % SECONDS_BETWEEN_ORDERS
+        pause = machine.number * 0.7 % self.interval
         while not self.done.wait(pause):
-            pause = SECONDS_BETWEEN_ORDERS
-            if time.time() < self.avoided.get(machine, 0):
-                continue
+            pause = self.interval
             order, began = next(self.ids), time.time()
             rows, error = self.request(machine, "POST", f"?{order}")
-            if time.time() < self.avoided.get(machine, 0):
-                continue
             attempt = Attempt(machine, began, time.time(), error)
             if rows == [order]:
                 self.confirmed[order] = attempt

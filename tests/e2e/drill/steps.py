@@ -3,10 +3,8 @@
 Steps use the API only to choose their victims. None of them repairs a fault that the status should report; judge.py does that.
 """
 
-import collections
 import concurrent.futures
 import contextlib
-import math
 import os
 import random
 import shutil
@@ -16,15 +14,17 @@ import time
 
 from deploy_support import write
 from drill.judge import Judge
-from drill.machines import DISK_SIZE, SUBNET
+from drill.machines import FREE_BYTES, SUBNET
 from drill.observers import HOST
 from harness import BINARY, until
 from verdicts.faults import FAULTS, SLEEP, updated
 
 VOLUME = "shop-postgres_data"
 DEPLOY = ("deploy", "-with", "postgres", "-host", HOST, "-command", "sh /shop/start")
-# A machine that was cut off keeps running until it reaches a server, as documented. Visitors return this much later than its network.
-RECONNECTS_WITHIN = 15
+# The time in which a removed machine that returns learns of its removal, and the rows that it has confirmed meanwhile are reported.
+RETURN_NOTICED_WITHIN = 30
+# Longer than a node waits for its servers at boot.
+LATE_BOOT = 75
 STEPS = {}
 
 
@@ -41,7 +41,6 @@ class Drill(Judge):
         super().__init__(seed, client, webhook)
         self.seed, self.random, self.taken = seed, random.Random(f"{seed}/set-up"), []
         self.room, self.store, self.image = room, store, "shop:1"
-        # Says of each machine whether it is a server.
         self.roles = self.random.choice([(True, True, True), (True, True, True, False), (True, False, False)])
         # Set by a step during which no request may fail.
         self.is_seamless = False
@@ -74,7 +73,9 @@ class Drill(Judge):
 
     def take(self, name):
         self.taken.append(name)
-        self.add_missing_machines()
+        if self.missing_roles():
+            self.add_missing_machines()
+            self.settle(time.time())
         self.note(f"==== step {len(self.taken)}: {name}")
         self.random.seed(f"{self.seed}/{len(self.taken)}")
         began, self.is_seamless, self.may_lose_rows = time.time(), False, False
@@ -94,7 +95,7 @@ class Drill(Judge):
             self.note(f"the removed {machine} is running")
             machine.is_lost = False
             machine.repair(*machine.faults)
-            self.after(2 * RECONNECTS_WITHIN)
+            self.after(RETURN_NOTICED_WITHIN)
         self.settle(began)
         self.check_rows()
         for machine in removed:
@@ -103,13 +104,10 @@ class Drill(Judge):
             machine.power_off()
 
     def add_missing_machines(self):
-        missing = collections.Counter(self.roles) - collections.Counter(one.is_server for one in self.members)
-        for is_server in missing.elements():
+        for is_server in self.missing_roles():
             machine = self.room.computer(is_server)
             self.join(machine)
             self.client.use(machine)
-        if missing:
-            self.settle(time.time())
 
     # ---- victims
 
@@ -141,14 +139,9 @@ class Drill(Judge):
         machine.faults["power"] = machine.power_on
 
     def cut_cable(self, machine):
-        def plug():
-            self.client.avoided[machine] = time.time() + RECONNECTS_WITHIN
-            machine.plug(True)
-
         self.note(f"{machine} loses its network")
-        self.client.avoided[machine] = math.inf
         machine.plug(False)
-        machine.faults["cable"] = plug
+        machine.faults["cable"] = lambda: machine.plug(True)
 
     def lose(self, *machines):
         self.may_lose_rows |= self.machine_of("shop-postgres") in machines
@@ -329,7 +322,25 @@ def reboot_everything(drill):
     for machine in drill.members:
         drill.cut_power(machine)
     for machine in drill.random.sample(drill.members, len(drill.members)):
+        drill.clock.wait(drill.random.choice((0, 0, 10, LATE_BOOT)) if drill.working() else 0)
+        drill.note(f"{machine} boots")
         machine.repair("power")
+    drill.blind_until = time.time()
+
+
+@step(0)
+def lose_the_quorum(drill):
+    """A majority of the servers is away, and returns when the status asks for that. The others must send a notification meanwhile."""
+    servers, began = drill.servers(), time.time()
+    if len(servers) < 3:
+        drill.cut_power(servers[0])
+        drill.clock.wait(LATE_BOOT)
+        servers[0].repair("power")
+        drill.blind_until = time.time()
+        return
+    for machine in drill.random.sample(servers, 2):
+        drill.random.choice((drill.cut_power, drill.cut_cable))(machine)
+    drill.wait_for_notice("no-quorum", began)
 
 
 @step(2)
@@ -443,8 +454,8 @@ def reload_the_network_settings(drill):
 @step(2)
 def fill_a_disk(drill):
     machine = drill.victim()
-    machine.resize_disk(shutil.disk_usage(machine.disk).used + drill.random.choice((2**16, 2**20)))
-    machine.faults["disk"] = lambda: machine.resize_disk(DISK_SIZE)
+    machine.leave_free(drill.random.choice((0, 2**20)))
+    machine.faults["disk"] = lambda: machine.leave_free(FREE_BYTES)
 
 
 @step(1)

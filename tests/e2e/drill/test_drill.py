@@ -23,13 +23,16 @@ from volumes.test_postgres_recovery import store_file
 SEEDS = os.environ.get("NL_DRILL_SEEDS", "14819").split()
 # A number of steps to draw, or the names of the steps to take.
 PLAN = os.environ.get("NL_DRILL_STEPS", "8" if "NL_DRILL_SEEDS" in os.environ else "move_the_database lose_and_remove_a_machine").split()
+IN_EVERY_SEED = ("reboot_everything", "lose_the_quorum", "fill_a_disk")
 NOTIFY = 'notify "drill" {\n  type = "webhook"\n  url = "http://%s:%d/"\n}\n'
 
 
 def steps_of(seed):
     if not PLAN[0].isdigit():
         return PLAN
-    return random.Random(seed).choices(list(STEPS), [weight for _, weight in STEPS.values()], k=int(PLAN[0]))
+    generator = random.Random(seed)
+    drawn = generator.choices(list(STEPS), [weight for _, weight in STEPS.values()], k=int(PLAN[0]))
+    return drawn + [name for name in generator.sample(IN_EVERY_SEED, len(IN_EVERY_SEED)) if name not in drawn]
 
 
 @pytest.mark.parametrize("seed", SEEDS)
