@@ -7,7 +7,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from harness import ABORT, DEADLINE, NO_CLOUD, RAW_EXEC, until
+from harness import ABORT, BINARY, DEADLINE, NO_CLOUD, RAW_EXEC, until
 
 SSHD = os.environ.get("NL_SSHD", "/usr/sbin/sshd")
 # A program that ends with this mark makes its agent exit at the start.
@@ -38,17 +38,26 @@ while :; do sleep 1000 & wait; done
 """
 
 
+def variant(folder, mark):
+    """Returns another program, which behaves like the one under test."""
+    program = shutil.copy(BINARY, os.path.join(folder, mark.decode()))
+    with open(program, "ab") as file:
+        file.write(mark)
+    return program
+
+
 class ManagedMachine:
     """Runs in the network namespace with that name. With `key`, an sshd admits the key's owner as root."""
 
-    def __init__(self, folder, name, namespace, key=None):
+    def __init__(self, folder, name, namespace, key=None, settings=""):
+        self.name = name
         self.root = root = Path(folder, name)
         for place in ("usr/local/bin", "usr/local/sbin", "var/lib", "run/systemd/system", "run/sshd"):
             (root / place).mkdir(parents=True)
         subprocess.run(["cp", "-a", "/etc", root], check=True)
         shutil.rmtree(root / "etc/nomad.d", ignore_errors=True)
         (root / "etc/nomad.d").mkdir()
-        (root / "etc/nomad.d/test.hcl").write_text(NO_CLOUD + RAW_EXEC)
+        (root / "etc/nomad.d/test.hcl").write_text(NO_CLOUD + RAW_EXEC + settings)
         (root / "usr/local/sbin/systemctl").write_text(SYSTEMCTL)
         (root / "usr/local/sbin/systemctl").chmod(0o755)
         sshd = ""

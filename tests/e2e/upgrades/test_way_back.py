@@ -1,15 +1,9 @@
 """`install` and `cluster upgrade` keep the previous program, and return to it when asked or when the new one fails."""
-import contextlib
-import os
-import shutil
-import subprocess
-from pathlib import Path
-
 import netns
 import pytest
 from harness import BINARY, Cluster, earlier_release, until
-from managed_machines import CRASHES, SSHD, ManagedMachine
-from private_network import Site, long_test
+from managed_machines import CRASHES, ManagedMachine, variant
+from private_network import Site
 
 OLD = earlier_release("6f2c3d3")
 needs_old = pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY names no older program")
@@ -31,14 +25,6 @@ JOB = """job "%s" {
 """
 DATABASE = ('service {\nname = "db"\nport = 5432\n}', "echo row > /tmp/row; exec busybox httpd -f -p 5432 -h /tmp")
 CALLER = ("", "while :; do busybox wget -qO- http://db:5432/row || echo failed; sleep 0.05; done")
-
-
-def variant(folder, mark):
-    """Returns another program, which behaves like the one under test."""
-    program = shutil.copy(BINARY, os.path.join(folder, mark.decode()))
-    with open(program, "ab") as file:
-        file.write(mark)
-    return program
 
 
 class Calls:
@@ -66,6 +52,7 @@ def test_one_machine_is_upgraded_and_rolled_back_without_a_failed_call():
     with Site(1) as site, ManagedMachine(site.folder, "a", f"nl{site.tag}-1") as a:
         newer, broken = variant(site.folder, b"newer"), variant(site.folder, CRASHES)
         a.run(BINARY, "install")
+        assert "reserved {\n    memory = " in (a.root / "etc/nomad.d/nomad.hcl").read_text()
         assert "no previous program" in a.cli("install", "-rollback", code=1)
         calls = Calls(a, "a", a, "a")
         failed = calls.failures()
@@ -88,63 +75,31 @@ def test_the_level_waits_for_the_command_and_the_old_program_can_return():
         agent.start()
         agent.api().wait_leader()
 
+    def upgrade_status():
+        return agent.api().get("/v1/operator/upgrade")
+
     with Cluster(OLD) as cluster:
         agent = cluster.ready()
         restart(BINARY)
         agent.cli("var", "put", "written", "by=new")
-        status = agent.api().get("/v1/operator/upgrade")
+        status = until("the upgrade to be recorded", lambda: (now := upgrade_status())["FinalizeTime"] and now)
         assert status["FeatureLevel"] == 9 < status["SupportedLevel"]
         assert "cluster upgrade -finalize" in agent.cli("cluster", "settings", "apply", "-", check=False,
                                                        input='notify "m" {\ntype = "heartbeat"\nurl = "http://127.0.0.1:1"\n}\n').stderr
         # The day counts from the upgrade, not from the last restart.
+        # The server records its new name and its time in one entry.
+        agent.arguments.append("-node=renamed")
         restart(BINARY)
-        until("the same time", lambda: agent.api().get("/v1/operator/upgrade")["FinalizeTime"] == status["FinalizeTime"])
+        until("the new entry", lambda: upgrade_status()["Servers"][0]["Name"] == "renamed.global")
+        assert upgrade_status()["FinalizeTime"] == status["FinalizeTime"]
         restart(OLD)
         until("the variable", lambda: agent.cli("var", "get", "-item=by", "written", check=False).stdout.strip() == "new")
         restart(BINARY)
         agent.cli("cluster", "upgrade", "-finalize")
-        assert agent.api().get("/v1/operator/upgrade")["FeatureLevel"] == status["SupportedLevel"]
+        assert upgrade_status()["FeatureLevel"] == status["SupportedLevel"]
 
 
 def test_a_new_cluster_starts_at_the_highest_level():
     with Cluster() as cluster:
         status = cluster.ready().api().get("/v1/operator/upgrade")
         assert status["FeatureLevel"] == status["SupportedLevel"] and not status["FinalizeTime"]
-
-
-@long_test
-@needs_old
-@needs_namespaces
-@pytest.mark.skipif(not os.path.exists(SSHD), reason="needs root and sshd (NL_SSHD names another one)")
-def test_three_machines_of_the_last_release_are_upgraded_over_ssh():
-    with Site(3) as site, contextlib.ExitStack() as stack:
-        key = Path(site.folder, "key")
-        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
-        machines = a, b, c = [stack.enter_context(ManagedMachine(site.folder, name, f"nl{site.tag}-{n}", key)) for n, name in enumerate("abc", 1)]
-        options = (f"IdentityFile={key}", "StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "LogLevel=ERROR")
-        upgrade = ["cluster", "upgrade", *(f"-ssh-option={option}" for option in options)]
-        a.run(os.path.abspath(OLD), "install")
-        until("the first node", lambda: "ready" in a.cli("node", "status", code=None))
-        for other in (b, c):
-            (line,) = [line for line in a.cli("cluster", "invite", "-server").splitlines() if line.startswith("nomad-lite install")]
-            other.run(os.path.abspath(OLD), *line.split()[1:])
-        until("three voters", lambda: a.cli("operator", "raft", "list-peers", code=None).count("true") == 3, 90)
-        calls = Calls(a, "b", c, "c")
-
-        a.run(BINARY, *upgrade)
-        assert all(one.runs(BINARY) for one in machines)
-        a.cli(*upgrade, "-rollback")
-        assert all(one.runs(OLD) for one in machines)
-        assert "which is running again" in a.run(variant(site.folder, CRASHES), *upgrade, code=1)
-        assert all(one.runs(OLD) for one in machines)
-        a.run(BINARY, *upgrade)
-        failed = calls.failures()
-        a.cli("cluster", "upgrade", "-finalize")
-        assert "the upgrade is final" in a.cli(*upgrade, "-rollback", code=1)
-
-        newer = variant(site.folder, b"newer")
-        c.run(newer, "install")
-        assert calls.failures() == failed and calls.lines().count("started") == 1
-        c.run("systemctl", "stop", "nomad-lite")
-        until("the leader to miss it", lambda: "server c.global" in a.cli("top", "-once", code=None), 60)
-        assert "these servers are down: c.global" in a.run(newer, "install", code=1) and a.runs(BINARY)
