@@ -163,9 +163,9 @@ private:
             }
             int left = -1;
             if (has_deadline_) {
+                // Rounded up, so that a caller who compares the time sees that it has passed.
                 left = static_cast<int>(
-                    std::chrono::duration_cast<std::chrono::milliseconds>(deadline_ - Clock::now())
-                        .count()
+                    std::chrono::ceil<std::chrono::milliseconds>(deadline_ - Clock::now()).count()
                 );
                 if (left <= 0) {
                     return fail(ErrorCode::Timeout, "the request to the container engine timed out");
