@@ -5,5 +5,5 @@ foreach(kind unit e2e)
     ENVIRONMENT "NL_UI=${NL_UI};NOMAD_LITE=${NL_TESTED_PROGRAM}")
 endforeach()
 set_tests_properties(ui/unit PROPERTIES LABELS unit PROCESSORS 2)
-# This is the longest test, so it starts first. It runs two browsers at a time.
-set_tests_properties(ui/e2e PROPERTIES LABELS ui PROCESSORS 2 COST 2000 TIMEOUT 1500)
+# This is the longest test, so it starts first. It runs two browsers at a time, next to other tests that take most of the CPU.
+set_tests_properties(ui/e2e PROPERTIES LABELS ui PROCESSORS 2 COST 2000 TIMEOUT 3000)
