@@ -833,9 +833,17 @@ void Node::handle(const DiskRoom& event, Effects& out) {
     if (!full) {
         return;
     }
+    // A machine may stay above the threshold for years, and a superseded disk may be the only copy
+    // of its data.
+    const auto is_critical = [](double used, double threshold) {
+        return used > (threshold + 100) / 2;
+    };
+    const bool is_short = event.free_bytes < kShortOfDiskBytes ||
+                          is_critical(event.used, options_.gc_disk_usage_threshold) ||
+                          is_critical(event.inodes_used, options_.gc_inode_usage_threshold);
     if (const std::size_t count = collectable().size(); count > 0) {
         collect_garbage(count - std::min(count, options_.gc_parallel_destroys), out);
-    } else if (const std::vector<Uuid> old_disks = superseded(); !old_disks.empty()) {
+    } else if (const std::vector<Uuid> old_disks = superseded(); is_short && !old_disks.empty()) {
         out.log.push_back(fmt::format(
             "allocation {}: deleting its superseded sticky disk, because the node's disk is full",
             old_disks.front()

@@ -200,9 +200,9 @@ TEST_F(OneWriter, AFullNodeGivesUpASupersededDisk) {
             .gone = true, .locates_data = true, .disk_needed = true, .disk_superseded = true
         }
     );
-    w.feed(DiskRoom{.used = 50});
+    w.feed(DiskRoom{.used = 85});
     EXPECT_NE(w.node->alloc(id), nullptr);
-    w.feed(DiskRoom{.used = 99});
+    w.feed(DiskRoom{.used = 91});
     EXPECT_EQ(w.node->alloc(id), nullptr);
     EXPECT_TRUE(w.watches.empty());
 }
