@@ -64,6 +64,7 @@ void LeaderEffects::append(LeaderEffects&& other) {
     move_all(refuse, other.refuse);
     move_all(call_output, other.call_output);
     move_all(call_finished, other.call_finished);
+    move_all(probe_machines, other.probe_machines);
 }
 
 struct Leader::Duties {
@@ -332,8 +333,7 @@ struct Leader::Duties {
         }
     }
 
-    void start_spares(Instant checked_at, WallTime wall) {
-        const std::vector<Uuid> silent = probes.take_silent(heartbeats.size(), checked_at);
+    void start_spares(const std::vector<Uuid>& silent, WallTime wall) {
         for (const Uuid& id : silent) {
             reach.lost(id);
         }
@@ -346,7 +346,21 @@ struct Leader::Duties {
         if (const auto nodes = spares.take_nodes(snapshot, now)) {
             for (const Uuid& id : probes.watch(*nodes, now)) {
                 streams.request_probes(id, probes.interval());
+                if (!streams.is_connected(id)) {
+                    probe_server_machine(id);
+                }
             }
+        }
+    }
+
+    /// The node of a dead leader never connects to the next one, and so never misses a probe.
+    void probe_server_machine(const Uuid& id) {
+        const model::Node* node = snapshot.node(id);
+        if (node == nullptr || node->status != model::NodeStatus::Ready || !options.members) {
+            return;
+        }
+        if (auto address = server_on_machine(*node, options.members())) {
+            out.probe_machines.push_back({id, std::move(*address)});
         }
     }
 
@@ -533,9 +547,15 @@ struct Leader::Duties {
                 [](BecameLeader&) {},
                 [](LostLeadership&) {},
                 [](WorkersChanged&) {},
+                [&](MachineSilent& e) {
+                    if (!streams.is_connected(e.node) && probes.machine_is_silent(e.node, now)) {
+                        start_spares({e.node}, wall);
+                    }
+                },
                 [&](Tick& e) {
-                    on_missed(heartbeats.take_missed(std::min(now, e.queued_at)), now, wall);
-                    start_spares(std::min(now, e.queued_at), wall);
+                    const Instant checked_at = std::min(now, e.queued_at);
+                    on_missed(heartbeats.take_missed(checked_at), now, wall);
+                    start_spares(probes.take_silent(heartbeats.size(), checked_at), wall);
                 },
             },
             event

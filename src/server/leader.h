@@ -133,6 +133,10 @@ struct CallSend {
 struct WorkersChanged {
     std::size_t workers{0};
 };
+/// The machine of a MachineProbe has neither accepted nor refused a connection.
+struct MachineSilent {
+    Uuid node;
+};
 /// Only this event marks nodes down. The owner queues it behind the frames that it has received, so
 /// that the time which heartbeats spend in that queue does not count against their nodes.
 struct Tick {
@@ -156,6 +160,7 @@ using LeaderEvent = std::variant<
     CallStop,
     CallSend,
     WorkersChanged,
+    MachineSilent,
     Tick>;
 
 // ---- effects
@@ -181,6 +186,12 @@ struct EvalWork {
     /// sched::Input::turn; null if no waiting job affects this one.
     std::shared_ptr<const sched::Turn> turn{};
 };
+/// Asks whether the machine of a node is alive. Ends in a MachineSilent, or in nothing.
+struct MachineProbe {
+    Uuid node;
+    /// The RPC address of a server on that machine, which no firewall may hide from the leader.
+    std::string address;
+};
 struct LeaderEffects {
     std::vector<LeaderProposal> propose;
     std::vector<EvalWork> work;
@@ -189,6 +200,7 @@ struct LeaderEffects {
     std::vector<NodeRefuse> refuse;
     std::vector<CallOutput> call_output;
     std::vector<CallFinished> call_finished;
+    std::vector<MachineProbe> probe_machines;
 
     void append(LeaderEffects&& other);
 };

@@ -61,6 +61,7 @@ constexpr std::array kLives{
     NamedLife{"guarantees", nl::sim::run_guarantees},
     NamedLife{"convergence", nl::sim::run_convergence},
     NamedLife{"instances", nl::sim::run_instances},
+    NamedLife{"spares", nl::sim::run_spares},
 };
 
 int usage() {

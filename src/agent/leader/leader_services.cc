@@ -1,5 +1,6 @@
 #include "agent/leader/leader_services.h"
 
+#include "agent/leader/machine_probe.h"
 #include "base/contain.h"
 #include "base/fault_injection.h"
 #include "base/in_progress.h"
@@ -293,6 +294,13 @@ std::vector<server::EvalDone> LeaderServices::carry_out(
         } else {
             parts_.schedulers.run(std::move(work));
         }
+    }
+    for (const server::MachineProbe& probe : effects.probe_machines) {
+        probe_machine(parts_.loop, probe.address, [this, node = probe.node, term = active_] {
+            if (term == active_) {
+                handle(server::MachineSilent{node});
+            }
+        });
     }
     nodes_.carry_out(effects);
     return done;

@@ -102,12 +102,25 @@ std::vector<Uuid> NodeProbes::take_silent(std::size_t ready_nodes, Instant now) 
         return {};
     }
     for (const Uuid& node : silent) {
-        nodes_.at(node).phase = Phase::Silent;
-        Backoff& backoff = backoffs_[node];
-        backoff.pause = std::clamp(backoff.pause * 2, kSilenceBackoffMin, kSilenceBackoffMax);
-        backoff.until = now + backoff.pause;
+        mark_silent(node, now);
     }
     return silent;
+}
+
+bool NodeProbes::machine_is_silent(const Uuid& node, Instant now) {
+    const auto at = nodes_.find(node);
+    if (at == nodes_.end() || at->second.phase != Phase::Unproven) {
+        return false;
+    }
+    mark_silent(node, now);
+    return true;
+}
+
+void NodeProbes::mark_silent(const Uuid& node, Instant now) {
+    nodes_.at(node).phase = Phase::Silent;
+    Backoff& backoff = backoffs_[node];
+    backoff.pause = std::clamp(backoff.pause * 2, kSilenceBackoffMin, kSilenceBackoffMax);
+    backoff.until = now + backoff.pause;
 }
 
 std::vector<Uuid> NodeProbes::take_returned() {

@@ -21,6 +21,9 @@ inline constexpr Duration kProbeIntervalMin = milliseconds(500);
 inline constexpr std::int64_t kProbesPerSecondMax = 200;
 /// A node is silent after this many intervals without a heartbeat.
 inline constexpr std::int64_t kProbesMissedMax = 5;
+/// A server's machine that has not responded to a new leader for this long is silent too. With the
+/// election, that takes about as long as missing the probes.
+inline constexpr Duration kMachineSilentAfter = seconds(2);
 /// After a silence, the same node is not reported again for this long. The pause doubles each time.
 inline constexpr Duration kSilenceBackoffMin = minutes(1);
 inline constexpr Duration kSilenceBackoffMax = hours(1);
@@ -41,6 +44,8 @@ public:
 
     /// Returns the nodes that have just become silent. `ready_nodes` counts the cluster's nodes.
     std::vector<Uuid> take_silent(std::size_t ready_nodes, Instant now);
+    /// Records that the node's machine does not respond. Returns true if that makes it silent.
+    bool machine_is_silent(const Uuid& node, Instant now);
     /// Returns the silent nodes that were heard again.
     std::vector<Uuid> take_returned();
     bool is_silent(const Uuid& node) const;
@@ -62,6 +67,8 @@ private:
         Duration pause;
         Instant until;
     };
+
+    void mark_silent(const Uuid& node, Instant now);
 
     std::map<Uuid, Watch> nodes_;
     /// This outlasts the watch, which ends when the node's instances have moved.

@@ -60,6 +60,9 @@ struct FakeNode {
     bool connected{false};
     /// Does not answer, as after a power cut.
     bool silent{false};
+    /// The direction in which frames are lost.
+    enum class Partition : std::uint8_t { None, ToLeader, FromLeader };
+    Partition partition{Partition::None};
     bool registered{false};
     Duration ttl;
     Instant next_beat = Instant::max();
@@ -317,6 +320,7 @@ public:
     std::function<Duration()> log_delay;
     Guests* guests{nullptr};
 
+    std::vector<MachineProbe> machine_probes;
     /// Evaluations that workers had.
     std::size_t scheduled{0};
     Instant now{1'000'000'000};
@@ -372,12 +376,22 @@ private:
         return result;
     }
 
+    bool is_cut_off(const LeaderEvent& event) const {
+        const auto* frame = std::get_if<NodeFrame>(&event);
+        return frame != nullptr && std::ranges::any_of(nodes_, [&](const auto& entry) {
+                   return entry.second.partition == FakeNode::Partition::ToLeader &&
+                          entry.second.session == frame->session;
+               });
+    }
+
     void settle() {
         std::size_t steps = 0;
         while (!queue_.empty()) {
             LeaderEvent event = std::move(queue_.front());
             queue_.pop_front();
-            handle(std::move(event));
+            if (!is_cut_off(event)) {
+                handle(std::move(event));
+            }
             NL_ASSERT(++steps < 200'000);
         }
     }
@@ -401,6 +415,7 @@ private:
             }
             static_cast<void>(apply(*command, proposal.ticket));
         }
+        std::ranges::copy(effects.probe_machines, std::back_inserter(machine_probes));
         scheduled += effects.work.size();
         for (const EvalWork& work : effects.work) {
             // A scheduler that does not see the job's last plan would repeat its placements.
@@ -422,7 +437,8 @@ private:
         }
         for (NodeSend& send : effects.send) {
             for (auto& [id, node] : nodes_) {
-                if (node.session == send.session && node.connected && !node.silent) {
+                if (node.session == send.session && node.connected && !node.silent &&
+                    node.partition != FakeNode::Partition::FromLeader) {
                     receive(node, send.frame);
                 }
             }

@@ -63,6 +63,20 @@ std::optional<std::set<Uuid>> Spares::take_nodes(const state::Snapshot& snapshot
     return nodes;
 }
 
+std::optional<std::string> server_on_machine(
+    const model::Node& node, const std::vector<state::ServerRow>& servers
+) {
+    const auto host = [](std::string_view address) {
+        return address.substr(0, address.rfind(':'));
+    };
+    for (const state::ServerRow& server : servers) {
+        if (!node.http_addr.empty() && host(server.http_address) == host(node.http_addr)) {
+            return server.rpc_address;
+        }
+    }
+    return std::nullopt;
+}
+
 std::optional<state::Command> request_spares(
     const state::Snapshot& snapshot, const std::vector<Uuid>& silent_nodes, WallTime wall, Rng& rng
 ) {

@@ -12,6 +12,7 @@
 
 #include <optional>
 #include <set>
+#include <string>
 #include <vector>
 
 namespace nl::server {
@@ -30,6 +31,11 @@ private:
     bool has_changed_{false};
     Instant listing_due_;
 };
+
+/// Returns the RPC address of a server that runs on the node's machine.
+std::optional<std::string> server_on_machine(
+    const model::Node& node, const std::vector<state::ServerRow>& servers
+);
 
 /// Returns the command that requests the spare instances, unless the nodes run nothing that wants
 /// one.

@@ -22,9 +22,10 @@ protected:
             cluster.command(state::commands::ClusterMetaSet{.feature_level = state::kFeatureLevel})
         );
         for (std::uint64_t n = 1; n <= 3; ++n) {
-            cluster.add_node(
-                sched::testing::make_node(Uuid::derived(Uuid{}, n), std::to_string(n), 8000, 8192)
-            );
+            model::Node node =
+                sched::testing::make_node(Uuid::derived(Uuid{}, n), std::to_string(n), 8000, 8192);
+            node.http_addr = "10.0.0." + std::to_string(n) + ":4646";
+            cluster.add_node(node);
         }
         group().tasks[0].resources->cpu = 3000;
         group().disconnect = model::DisconnectStrategy{.spare = true};
@@ -43,7 +44,18 @@ protected:
         return std::ranges::distance(snapshot.allocs_of_job("default", "web"));
     }
 
-    testing::Cluster cluster;
+    /// Makes the node of `alloc` the machine of the leader, and cuts it off.
+    Uuid lose_leader_with(const Uuid& alloc) {
+        testing::FakeNode& node = cluster.node_of(alloc);
+        servers = {{.rpc_address = "10.0.0.1:4647", .http_address = node.node.http_addr}};
+        cluster.silence(node);
+        cluster.fail_over();
+        cluster.advance(seconds(2));
+        return node.node.id;
+    }
+
+    std::vector<state::ServerRow> servers;
+    testing::Cluster cluster{LeaderOptions{.members = [this] { return servers; }}};
     model::Job job = sched::testing::make_job("web", "service", 1);
 };
 
@@ -114,6 +126,24 @@ TEST_F(SpareInstances, AnElectionOrAStalledLeaderStartsNone) {
     cluster.advance(seconds(10));
     cluster.now = cluster.now + seconds(5);
     cluster.post(Tick{});
+    cluster.advance(minutes(1));
+    EXPECT_EQ(allocations(), 1);
+}
+
+TEST_F(SpareInstances, StartsWhenTheDeadMachineWasTheLeader) {
+    const Uuid node = lose_leader_with(deploy());
+    ASSERT_EQ(cluster.machine_probes.size(), 1U);
+    EXPECT_EQ(cluster.machine_probes[0].address, "10.0.0.1:4647");
+    EXPECT_EQ(allocations(), 1);
+    cluster.post(MachineSilent{node});
+    cluster.advance(milliseconds(100));
+    EXPECT_EQ(cluster.live("web").size(), 2U);
+}
+
+TEST_F(SpareInstances, AFormerLeaderThatHasConnectedMeanwhileGetsNone) {
+    const Uuid node = lose_leader_with(deploy());
+    cluster.wake(cluster.nodes().at(node));
+    cluster.post(MachineSilent{node});
     cluster.advance(minutes(1));
     EXPECT_EQ(allocations(), 1);
 }

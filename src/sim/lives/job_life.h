@@ -167,6 +167,10 @@ LifeOutcome run_convergence(std::uint64_t seed, const LifeFaults& faults);
 /// names a command that makes it run.
 LifeOutcome run_instances(std::uint64_t seed, const LifeFaults& faults);
 
+/// Short and one-way partitions under a service with `disconnect.spare` and one without. The second
+/// never gains or loses an instance before its node is down. At the end every spare is resolved.
+LifeOutcome run_spares(std::uint64_t seed, const LifeFaults& faults);
+
 /// Three regions whose leaders speak over links that are cut and lose messages, with a job that all
 /// of them run and one that runs in one at a time (`failover` with `stop_after`). No more than
 /// max_parallel regions deploy at once, and the second job never runs in two. At the end each

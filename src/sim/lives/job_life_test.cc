@@ -65,6 +65,15 @@ TEST(JobLife, EveryWaitEndsOrIsNamedOnFullNodes) {
     }
 }
 
+TEST(JobLife, ShortPartitionsStartOnlySpares) {
+    const LifeOutcome out = all(run_spares, {}, 30);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 30U) << "spares requested";
+    LifeFaults faults = kEverything;
+    faults.full_nodes = true;
+    ASSERT_EQ(all(run_spares, faults, 30).violation, "");
+}
+
 TEST(JobLife, VolumesHaveOneWriterWhilePluginsFailAndLeadersFall) {
     const LifeOutcome out = all(run_volumes, {.leader_loss = true, .lost_commands = true}, 50);
     ASSERT_EQ(out.violation, "");
