@@ -393,14 +393,19 @@ WallTime pending_until(const AllocView& alloc) {
 }
 
 std::optional<Evidence> failing_check_of(
-    const AllocView& alloc, std::string_view service, bool is_out, WallTime now
+    const AllocView& alloc,
+    std::string_view service,
+    bool is_out,
+    const ServiceNames& filled_roles,
+    WallTime now
 ) {
     std::optional<Evidence> recovering;
     for (const auto& [name, task] :
          alloc.row().task_states.is_uneventful() ? Map<TaskState>() : alloc.task_states()) {
         for (std::size_t i = 0; task.trouble && i < task.trouble->checks.size(); ++i) {
             const model::CheckTrouble& check = task.trouble->checks[i];
-            if (!service.empty() && check.service != service) {
+            if ((!service.empty() && check.service != service) ||
+                filled_roles.contains(check.service)) {
                 continue;
             }
             if (check.ended.is_zero() && is_out) {

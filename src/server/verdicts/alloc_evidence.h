@@ -2,6 +2,7 @@
 // Derives task and check health from one allocation. Internal to server/verdicts.
 
 #include "server/verdicts/evidence.h"
+#include "server/verdicts/role_services.h"
 #include "state/snapshot.h"
 
 #include <optional>
@@ -25,9 +26,14 @@ Evidence failure_of(const state::Snapshot& state, const state::AllocView& alloc)
 Evidence failure_of(const state::Snapshot& state, const model::Deployment& deployment);
 
 /// Returns a check of the allocation that fails or recently failed. A non-empty `service` restricts
-/// the search. `is_out` means that the catalog lists one of its instances as unhealthy.
+/// the search. `is_out` means that the catalog lists one of its instances as unhealthy. The checks
+/// of `filled_roles` are left out, because some instance has the role that they select.
 std::optional<Evidence> failing_check_of(
-    const state::AllocView& alloc, std::string_view service, bool is_out, WallTime now
+    const state::AllocView& alloc,
+    std::string_view service,
+    bool is_out,
+    const ServiceNames& filled_roles,
+    WallTime now
 );
 
 /// Returns when an unhealthy instance counts as failing without a reported reason. Older nodes

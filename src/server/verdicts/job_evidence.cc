@@ -272,8 +272,10 @@ private:
 
     // ---- checks
 
-    std::optional<Evidence> check_trouble(const AllocView& alloc, bool is_out) {
-        auto found = failing_check_of(alloc, "", is_out, now_);
+    std::optional<Evidence> check_trouble(
+        const AllocView& alloc, bool is_out, const ServiceNames& filled_roles
+    ) {
+        auto found = failing_check_of(alloc, "", is_out, filled_roles, now_);
         if (!found && is_deploying() && alloc.deployment_id() == deployment_->id &&
             !alloc.healthy().value_or(true)) {
             found = failure_of(state_, alloc);
@@ -286,11 +288,27 @@ private:
         return found;
     }
 
+    ServiceNames find_filled_roles() const {
+        const ServiceNames roles = role_services(job_);
+        ServiceNames out;
+        if (roles.empty()) {
+            return out;
+        }
+        for (const auto& instance : state_.services_of_job(job_.namespace_, job_.id)) {
+            if (!instance.unhealthy && roles.contains(instance.service_name)) {
+                out.insert(instance.service_name);
+            }
+        }
+        return out;
+    }
+
     void inspect_checks() {
         std::set<Uuid> out;
+        ServiceNames filled_roles;
         if (older_live_ > 0 || has_services(job_)) {
+            filled_roles = find_filled_roles();
             for (const auto& instance : state_.services_of_job(job_.namespace_, job_.id)) {
-                if (instance.unhealthy) {
+                if (instance.unhealthy && !filled_roles.contains(instance.service_name)) {
                     out.insert(instance.alloc_id);
                 }
             }
@@ -299,7 +317,7 @@ private:
         std::int64_t failing = 0;
         bool only_canaries = true;
         for (const AllocView& alloc : live_) {
-            auto found = check_trouble(alloc, out.contains(alloc.id()));
+            auto found = check_trouble(alloc, out.contains(alloc.id()), filled_roles);
             if (!found) {
                 continue;
             }

@@ -273,11 +273,18 @@ model::Verdict service_verdict(
     WallTime until;
     std::int64_t failing = 0;
     std::int64_t passing = 0;
+    const auto selected =
+        std::ranges::find(instances, false, &model::ServiceRegistration::unhealthy);
+    const auto holder =
+        selected == instances.end() ? std::nullopt : state.alloc((*selected)->alloc_id);
+    const bool is_filled_role =
+        holder && verdicts::role_services(holder->job()).contains((*selected)->service_name);
     for (const model::ServiceRegistration* one : instances) {
         const auto alloc = state.alloc(one->alloc_id);
         auto found =
-            alloc ? verdicts::failing_check_of(*alloc, one->service_name, one->unhealthy, now)
-                  : std::nullopt;
+            alloc && !is_filled_role
+                ? verdicts::failing_check_of(*alloc, one->service_name, one->unhealthy, {}, now)
+                : std::nullopt;
         if (found) {
             until = verdicts::earlier(until, found->until);
             if (failing++ == 0 || found->since < worst.since) {
@@ -288,8 +295,9 @@ model::Verdict service_verdict(
         passing += one->unhealthy ? 0 : 1;
         if (alloc) {
             changed = std::max(changed, WallTime{alloc->modify_time()});
-            until =
-                one->unhealthy ? verdicts::earlier(until, verdicts::pending_until(*alloc)) : until;
+            until = one->unhealthy && !is_filled_role
+                        ? verdicts::earlier(until, verdicts::pending_until(*alloc))
+                        : until;
         }
     }
     const Checks checks = failing > 0 ? (passing > 0 ? Checks::SomeFail : Checks::AllFail)
