@@ -106,6 +106,27 @@ Notice of_rollout(const state::AllocView& alloc) {
     };
 }
 
+/// A nearly full node has room for one backup job at a time, and the next starts when that ends.
+bool waits_for_other_backup(
+    const state::Snapshot& snapshot, const model::Job& job, const model::Evaluation& eval
+) {
+    const auto order = backup_order(job);
+    const bool lacks_room = std::ranges::any_of(eval.failed_tg_allocs, [](const auto& group) {
+        return group.second.nodes_exhausted > 0;
+    });
+    if (!order || !lacks_room) {
+        return false;
+    }
+    for (const state::AllocView alloc :
+         snapshot.allocs_of_node(Uuid::parse(order->node_id).value_or(Uuid()))) {
+        const auto other = alloc.terminal() ? std::nullopt : backup_order(alloc.job());
+        if (other && other->action != model::kArchiveWal) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /// A backup that cannot be placed has no failed allocation, but must still be reported.
 void find_unplaced_backups(
     const state::Effects& effects, const state::Snapshot& snapshot, std::vector<Notice>& out
@@ -118,7 +139,7 @@ void find_unplaced_backups(
         const auto job = snapshot.job(eval->namespace_, eval->job_id);
         // An archiver is left unplaced when its node is lost, which is reported by itself.
         if (job != nullptr && is_unplaced_backup(snapshot, *job) &&
-            !job->id.contains("@archive-")) {
+            !job->id.contains("@archive-") && !waits_for_other_backup(snapshot, *job, *eval)) {
             out.push_back(
                 {.kind = NoticeKind::JobFailed,
                  .namespace_ = job->namespace_,
