@@ -3,6 +3,8 @@
 #include "backup/archive_auditor.h"
 #include "backup/archive_fence.h"
 #include "backup/backup_session.h"
+#include "backup/cluster_probe.h"
+#include "backup/permitted_store.h"
 #include "backup/wal_archiver.h"
 #include "io/clock.h"
 
@@ -27,6 +29,9 @@ constexpr Duration kArchiverIdleReportInterval = seconds(30);
 /// The slot's limit follows the disk's free space at this interval.
 constexpr Duration kSlotRefreshInterval = minutes(5);
 constexpr Duration kSlotRetryInterval = seconds(3);
+constexpr Duration kSlotReleaseInterval = seconds(30);
+/// A probe is answered only if a server has responded within this time.
+constexpr Duration kServerContactAgeMax = seconds(10);
 /// Failures that a starting database or agent causes are reported only after this time.
 constexpr Duration kArchiverGracePeriod = minutes(1);
 
@@ -50,8 +55,10 @@ public:
     WalUploader(const WalUploader&) = delete;
     WalUploader& operator=(const WalUploader&) = delete;
 
+    /// Call it with each permit that a server has just given.
     void configure(const model::BackupPermit& permit) {
         const std::scoped_lock lock(mutex_);
+        contact_time_ = io::now();
         permit_ = permit;
     }
 
@@ -80,7 +87,7 @@ public:
     }
 
 private:
-    Result<WalArchiver::Progress> upload(const model::BackupPermit& permit) {
+    Result<WalArchiver::Progress> upload(const model::BackupPermit& permit, bool has_servers) {
         if (!archiver_ || std::exchange(repository_, permit.repository) != permit.repository) {
             archiver_.emplace(volume_, permit.series, true);
             repository_ = permit.repository;
@@ -90,8 +97,16 @@ private:
             return io::now() >= deadline_.value_or(until);
         };
         NL_TRY(WalStore store, WalStore::open(permit, given_up, {}));
-        // If the store does not answer, the database is left as it is.
-        is_fenced_ = obey_fence(store, volume_, permit.series).value_or(is_fenced_);
+        // A standby stays at the short interval, which would multiply these requests.
+        if (!is_standby_ || io::now() >= store_check_time_ + kWalUploadInterval) {
+            store_check_time_ = io::now();
+            // If the store does not answer, the database is left as it is.
+            is_fenced_ = obey_fence(store, volume_, permit.series).value_or(is_fenced_);
+            if (const auto objects = open_permitted_store(permit, given_up, {});
+                objects && has_servers) {
+                static_cast<void>(answer_cluster_probe(**objects));
+            }
+        }
         return archiver_->catch_up(store, io::wall_now());
     }
 
@@ -101,8 +116,10 @@ private:
             const model::BackupPermit permit = permit_;
             is_last = deadline_.has_value();
             const bool had_slot = has_slot_;
+            const bool has_servers = io::now() < contact_time_ + kServerContactAgeMax;
             lock.unlock();
-            const auto round = upload(permit);
+            const auto round = upload(permit, has_servers);
+            is_standby_ = round && round->is_standby;
             lock.lock();
             state_.result = round ? Result<void>() : std::unexpected(round.error());
             state_.is_fenced = is_fenced_;
@@ -128,12 +145,15 @@ private:
     std::string repository_;
     std::optional<WalArchiver> archiver_;
     bool is_fenced_{false};
+    bool is_standby_{false};
+    Instant store_check_time_{io::now() - kWalUploadInterval};
 
     mutable std::mutex mutex_;
     std::condition_variable wake_;
     model::BackupPermit permit_;
     State state_;
     bool has_slot_{false};
+    Instant contact_time_{io::now()};
     /// Set by finish().
     std::optional<Instant> deadline_;
     std::thread thread_;
@@ -177,6 +197,7 @@ public:
             uploader_.configure(*permit);
             const WalUploader::State state = uploader_.state();
             maintain_slot(state);
+            release_standby_slot(state.progress.is_standby);
             audit(state);
             report(state);
         }
@@ -218,6 +239,17 @@ private:
         slot_error_ = slot_failures_.filter(done);
         if (done) {
             uploader_.note_slot();
+        }
+    }
+
+    /// A former primary still has its slot, which would retain WAL up to the limit.
+    void release_standby_slot(bool is_standby) {
+        is_slot_released_ = is_slot_released_ && is_standby;
+        if (is_standby && !is_slot_released_ && !session_.permit.command_alloc.empty() &&
+            io::now() >= release_time_ + kSlotReleaseInterval) {
+            is_slot_released_ =
+                session_.run_command("release", session_.permit.command_task, true).has_value();
+            release_time_ = io::now();
         }
     }
 
@@ -286,6 +318,8 @@ private:
     Instant slot_time_{io::now() - kSlotRefreshInterval};
     std::uint64_t slot_position_{0};
     std::uint64_t slot_uploads_{0};
+    bool is_slot_released_{false};
+    Instant release_time_{io::now() - kSlotReleaseInterval};
     Instant report_due_{io::now()};
     std::uint64_t reported_uploads_{0};
 };

@@ -1,5 +1,7 @@
 #include "backup/recovery_plan.h"
 
+#include "backup/replica_set.h"
+
 #include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
@@ -142,6 +144,25 @@ TEST_F(RecoveryPlanTest, FollowsAReplacementButNotARehearsal) {
     archives_[0].end_time = 65;
     EXPECT_EQ(plan(0, kLostSeries, "new volume"), "b1 A");
     EXPECT_EQ(plan(0, "", kNextSeries), "b1 B A");
+}
+
+TEST_F(RecoveryPlanTest, AReplicatedDatabaseIsRestoredFromThePrimaryOfThatTime) {
+    // The first primary was lost at 50, and uploaded its last WAL at 90.
+    add_archive("A", 10, 90);
+    add_backup("b1", 20, "A");
+    add_archive("B", 60, 80).series = kNextSeries;
+    const auto base_at = [&](std::int64_t time) {
+        const auto made =
+            plan_across_members(snapshots_, archives_, {kLostSeries, kNextSeries}, WallTime{time});
+        return made ? made->snapshot.backup.id + (made->ends_at_gap ? " gap" : "") : "none";
+    };
+    EXPECT_EQ(base_at(0), "b1 gap");
+    add_backup("b2", 70, "B");
+    add_backup("standby", 95);
+    EXPECT_EQ(base_at(0), "b2");
+    EXPECT_EQ(base_at(75), "b2");
+    EXPECT_EQ(base_at(65), "none");
+    EXPECT_EQ(base_at(40), "b1");
 }
 
 TEST_F(RecoveryPlanTest, WalExpiresWithTheBackupsThatNeedIt) {

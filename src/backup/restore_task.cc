@@ -3,6 +3,7 @@
 #include "backup/archive_fence.h"
 #include "backup/backup_session.h"
 #include "backup/postgres_recovery.h"
+#include "backup/replica_set.h"
 #include "backup/volume_copy.h"
 #include "backup/wal_archiver.h"
 #include "base/strings.h"
@@ -71,6 +72,7 @@ public:
         NL_TRY(const VolumeDirectory directory, session_.volume());
         const bool is_same_name =
             order_.from_name == order_.name && order_.from_type == order_.type;
+        own_files_ = is_same_name ? directory.path : "";
         if (!directory.empty && order_.replace && is_same_name) {
             archive_last_wal(directory.path);
         }
@@ -85,7 +87,7 @@ public:
         // A lost volume comes back under its own ID, into an empty directory.
         const bool is_lost = is_same_name && !PostgresDirectory::find(directory.path) &&
                              history_of(all_, archives_, permit_.series);
-        if (!is_lost) {
+        if (!is_lost && members_.empty()) {
             NL_TRY_VOID(check_history_is_unambiguous());
         }
         session_.watches = true;
@@ -348,6 +350,16 @@ private:
             }
             archives_ = std::move(listed).value_or(std::vector<WalArchive>());
         }
+        if (has_base && order_.action == model::kRestoreBackup && order_.backup_id.empty() &&
+            !order_.as_is) {
+            NL_TRY(members_, find_members(*store_, all_, archives_, own_files_, permit_.series));
+        }
+        if (!members_.empty()) {
+            NL_TRY(
+                plan_, plan_across_members(all_, archives_, members_, WallTime{order_.target_time})
+            );
+            return {};
+        }
         const RecoveryRequest request{
             order_.backup_id, permit_.series, permit_.continues, WallTime{order_.target_time}
         };
@@ -492,7 +504,7 @@ private:
             );
         }
         if (const model::VolumeBackup& newest = all_.back().backup;
-            newest.series != backup.series) {
+            newest.series != backup.series && members_.empty()) {
             host_.line(
                 "The store has a newer backup of another volume with this name: {} of {}, from "
                 "node \"{}\".",
@@ -565,6 +577,10 @@ private:
     const std::vector<ResticSnapshot>& all_;
     std::optional<WalStore> store_;
     std::vector<WalArchive> archives_;
+    /// The volume's directory, if it is restored from the backups of its own name.
+    std::string own_files_;
+    /// The series of a replicated database; empty for any other.
+    std::set<std::string> members_;
     RecoveryPlan plan_;
     WallTime last_commit_;
     /// The name of the dump that has replaced the database's files, if any.

@@ -1,5 +1,8 @@
 #include "backup/wal_archiver.h"
 
+#include "backup/postgres_server.h"
+#include "backup/replica_set.h"
+
 #include <algorithm>
 #include <utility>
 
@@ -81,7 +84,11 @@ Result<WalArchiver::Progress> WalArchiver::catch_up(WalStore& store, WallTime no
     Progress out;
     const ArchiveMarker marker = data.marker(series_);
     const bool awaits_first_start = !marker.parent.empty() && !data.files.has(kPostgresStartFile);
-    if (data.is_recovering() || awaits_first_start) {
+    // While Patroni clones or rewinds a member, its files have the primary's WAL.
+    const bool is_being_copied =
+        marker.id.empty() && is_patroni_member(data) && !is_postgres_ready(data);
+    if (data.is_recovering() || awaits_first_start || is_being_copied) {
+        out.is_standby = data.files.has("standby.signal");
         // No transaction can be confirmed yet, so nothing is missing from the store.
         out.archive.time = now.unix_ns;
         return out;

@@ -19,6 +19,7 @@ public:
         /// True if the unfinished segment is so large that ending it costs less than uploading it
         /// again.
         bool wants_switch{};
+        bool is_standby{};
     };
 
     /// Unless `may_begin` is set, a database whose archive cannot be continued is left alone.

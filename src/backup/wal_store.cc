@@ -1,8 +1,7 @@
 #include "backup/wal_store.h"
 
 #include "agent/backups/backup_archive.h"
-#include "agent/backups/store_check.h"
-#include "agent/images/layer_store.h"
+#include "backup/permitted_store.h"
 #include "io/storage/gzip_stream.h"
 #include "wire/json.h"
 
@@ -40,26 +39,7 @@ Result<WalStore> WalStore::open(
     if (permit.wal_directory.empty() || permit.keys.empty()) {
         return fail(ErrorCode::Unimplemented, "the servers are too old for WAL archives");
     }
-    if (!permit.store_path.empty()) {
-        return WalStore(
-            drivers::open_output_directory(permit.store_path, std::move(given_up)),
-            permit.wal_directory,
-            permit.keys
-        );
-    }
-    StringMap bucket = permit.bucket;
-    StringMap credentials = permit.environment;
-    api::OutputStoreConfig config;
-    config.kind = "s3";
-    config.endpoint = bucket["endpoint"];
-    config.bucket = bucket["bucket"];
-    config.region = bucket["region"];
-    config.prefix = agent::normalized_store_prefix(bucket["prefix"]);
-    config.addressing = bucket["addressing"];
-    config.access_key_id = credentials["AWS_ACCESS_KEY_ID"];
-    config.secret_access_key = credentials["AWS_SECRET_ACCESS_KEY"];
-    config.session_token = credentials["AWS_SESSION_TOKEN"];
-    NL_TRY(auto objects, agent::open_s3_store(config, std::move(given_up), retry_for));
+    NL_TRY(auto objects, open_permitted_store(permit, std::move(given_up), retry_for));
     return WalStore(std::move(objects), permit.wal_directory, permit.keys);
 }
 

@@ -414,7 +414,11 @@ void add_install_commands(Registry& registry) {
         )
         .bool_flag("no-start", "Neither enable nor start the service.")
         .bool_flag("rollback", "Return to the program that the last upgrade replaced.")
-        .bool_flag("force", "Restart a server even if the cluster loses its quorum meanwhile.")
+        .bool_flag(
+            "force",
+            "Restart a server even if the cluster loses its quorum meanwhile. With -restore, stop "
+            "the databases of an original cluster that still runs."
+        )
         .flags(hidden_install_flags())
         .flags(machine_flags())
         .family(Family::Local);

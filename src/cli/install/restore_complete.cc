@@ -82,7 +82,7 @@ Result<void> restore_server_volumes(
     Api& api,
     const agent::BackupManifest& manifest,
     const std::string& target,
-    bool uses_recorded_backups
+    const Context& command
 ) {
     // An earlier run of this command may have been interrupted. What it fails to restore is
     // retried.
@@ -111,7 +111,8 @@ Result<void> restore_server_volumes(
     const Value body = Value::Map{
         {"VolumeIDs", std::move(ids)},
         {"NodeID", target},
-        {"RecordedBackups", uses_recorded_backups},
+        {"RecordedBackups", !command.text("backup").empty()},
+        {"Force", command.on("force")},
         {"SkipMissing", true}
     };
     // This machine's node registers again with the restored state.
@@ -183,9 +184,7 @@ Result<void> restore_through_api(
         const std::string own_id,
         install::is_node(config) ? own_node_id(*api) : Result<std::string>()
     );
-    NL_TRY_VOID(
-        restore_server_volumes(local, *api, manifest, own_id, !context.text("backup").empty())
-    );
+    NL_TRY_VOID(restore_server_volumes(local, *api, manifest, own_id, context));
     NL_TRY_VOID(print_steps_after_restore(context, *api, own_id));
     NL_TRY_VOID(io::remove_file(data + agent::kRestoreManifestFile));
     return io::sync_directory(data + "/server");

@@ -4,6 +4,7 @@
 #include "agent/backups/store_check.h"
 #include "agent/images/layer_store.h"
 #include "agent/managed_tls/ca_files.h"
+#include "backup/cluster_probe.h"
 #include "base/strings.h"
 #include "cli/install/restore.h"
 #include "cli/operator/operator_store.h"
@@ -21,6 +22,8 @@ struct RestoreSource {
     /// The absolute path of a store that is a directory; empty for S3.
     std::string directory;
     std::unique_ptr<drivers::OutputStore> store;
+    /// WAL is always below the normalized prefix, unlike the backups of some earlier releases.
+    std::unique_ptr<drivers::OutputStore> wal_store;
 };
 
 Result<RestoreSource> open_restore_source(const Context& context) {
@@ -28,7 +31,11 @@ Result<RestoreSource> open_restore_source(const Context& context) {
     std::error_code ignored;
     if (std::filesystem::is_directory(given, ignored)) {
         const std::string directory = std::filesystem::canonical(given, ignored);
-        return RestoreSource{directory, drivers::open_output_directory(directory, {})};
+        return RestoreSource{
+            directory,
+            drivers::open_output_directory(directory, {}),
+            drivers::open_output_directory(directory, {})
+        };
     }
     NL_TRY(const Value body, read_store(context, given));
     const auto field = [&](const char* name) { return Doc(body)[name].text(); };
@@ -70,7 +77,30 @@ Result<RestoreSource> open_restore_source(const Context& context) {
         config.prefix = agent::normalized_store_prefix(config.prefix);
     }
     NL_TRY(store, agent::open_s3_store(config, {}, agent::kBackupTransferRetry));
-    return RestoreSource{"", std::move(store)};
+    config.prefix = agent::normalized_store_prefix(path("Prefix"));
+    NL_TRY(auto wal_store, agent::open_s3_store(config, {}, agent::kBackupTransferRetry));
+    return RestoreSource{"", std::move(store), std::move(wal_store)};
+}
+
+/// The restored cluster would stop the original's databases through the store.
+Result<void> check_original_is_gone(const Context& context, drivers::OutputStore& store) {
+    if (context.on("force") || !backup::has_wal_archives(store)) {
+        return {};
+    }
+    context.line("Checking that the original cluster is not running");
+    NL_TRY_OR(
+        const bool is_running,
+        backup::probe_cluster(store, context.env().sleep),
+        "cannot check whether the original cluster is running, which -force skips"
+    );
+    if (is_running) {
+        return failure(
+            "the original cluster is still running, and archives its databases in this store. "
+            "Nothing was changed. To rehearse, restore from a copy of the store. To replace that "
+            "cluster, switch it off, or add -force, which stops its databases"
+        );
+    }
+    return {};
 }
 
 Result<std::string> choose_cluster_backup(const Context& context, agent::BackupArchive& archive) {
@@ -197,6 +227,7 @@ Result<bool> download_backup(
     NL_TRY(const std::string config, install::first_config_text(machine, wanted, found.others));
     const std::string store_config = store_volume_config(found, manifest, source.directory);
 
+    NL_TRY_VOID(check_original_is_gone(context, *source.wal_store));
     context.line("Downloading the backup {}", id);
     NL_TRY_VOID(machine.create_directory(install::kInstalledData, 0711));
     NL_TRY_VOID(restore_layers(context, machine, *source.store, archive, manifest));

@@ -1,0 +1,19 @@
+#pragma once
+// Finds out through the store whether the cluster that archives WAL there is still running. An idle
+// database writes nothing, so its archive cannot tell. The prober writes an empty object, and an
+// archiver that is in contact with its servers deletes it. All calls block.
+
+#include "drivers/outputs/output_store.h"
+
+namespace nl::backup {
+
+/// Returns false if the store has no WAL, so that nothing could answer a probe.
+bool has_wal_archives(drivers::OutputStore& store);
+
+/// Returns true if an archiver answers within two of its rounds. `sleep` passes the time.
+Result<bool> probe_cluster(drivers::OutputStore& store, const std::function<void(Duration)>& sleep);
+
+/// The archiver's side.
+Result<void> answer_cluster_probe(drivers::OutputStore& store);
+
+}  // namespace nl::backup
