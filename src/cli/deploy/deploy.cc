@@ -224,6 +224,22 @@ private:
         return check_file_flags(context_, file_, job, tree_.text("Dockerfile"));
     }
 
+    /// Compose's ports listen on every address, so a local proxy would lose the service.
+    void warn_of_fixed_ports(Doc job) const {
+        for (const Doc group : job["TaskGroups"].list()) {
+            for (const Doc port : group["Networks"].at(0)["ReservedPorts"].list()) {
+                if (port["HostNetwork"].text() != "loopback") {
+                    context_.ui().warn(fmt::format(
+                        "Port {0} listens only on the node's main address. For a proxy that calls "
+                        "127.0.0.1, write \"127.0.0.1:{0}:{1}\" in ports.",
+                        port["Value"].integer(),
+                        port[port["To"].integer() > 0 ? "To" : "Value"].integer()
+                    ));
+                }
+            }
+        }
+    }
+
     /// `job` is null if the file has not been parsed.
     void print_notes(Doc job) const {
         if (project() != nullptr && !project()->remembered.empty()) {
@@ -252,6 +268,9 @@ private:
         }
         for (const std::string& note : generated_->application.notes) {
             context_.ui().warn(note);
+        }
+        if (project() != nullptr && project()->registered.is_null()) {
+            warn_of_fixed_ports(job);
         }
         if (generated_->imported && !job.is_null() && !file_.text.contains("publish {")) {
             context_.ui().warn(

@@ -3,12 +3,14 @@
 import concurrent.futures
 import json
 import re
+import shutil
 import threading
 
 import pytest
-from compose_site import compose_program, docker_site
+from compose_site import application_layer, compose_program, docker_site
 from deploy.test_deploy_containers import postgres_image
 from deploy_support import commit, edit, git, write
+from driver_support import Image, ImageRegistry
 from harness import BINARY, earlier_release, until
 from private_network import Place, long_test
 from volumes.test_compose_data import PROGRAMS
@@ -88,6 +90,48 @@ def test_local_changes_apply_and_overrides_survive(world, tmp_path):
     done = host.deploy(mail)
     assert "This checkout lacks .env" in done.stderr and "Nothing has changed" in done.stderr
     assert site.server.cli("job", "run-once", "-task", "seed", "mail", "wget", "-q", "-O", "-", "http://worker:8080/").stdout == "app 1"
+
+
+def test_a_fixed_port_answers_on_the_main_address_and_says_so(world, tmp_path):
+    _, host = world
+    done = host.deploy(project(tmp_path / "proxied", api={"image": "local/app:1", "ports": ["3001:8080", "127.0.0.1:3002:8081"]}))
+    assert re.findall(r'write "(.*)" in ports', done.stderr) == ["127.0.0.1:3001:8080"]
+    assert host.machine.sh("curl -sm 5 --noproxy '*' http://10.9.0.1:3001/") == "app 1"
+
+
+@long_test
+@pytest.mark.skipif(not shutil.which("docker-registry"), reason="docker-registry is not installed")
+def test_a_tag_of_a_registry_is_pinned_to_its_digest(world, tmp_path, request):
+    site, host = world
+    first, second = (Image(application_layer(edition), Cmd=["/bin/serve"], Env=["PATH=/bin"]) for edition in ("first", "second"))
+    with host.machine.entered():
+        registry = ImageRegistry(str(tmp_path))
+        request.addfinalizer(registry.stop)
+        name = registry.push(first, "team/app", "stable")
+
+    def deploy(code=0, **more):
+        return host.deploy(project(tmp_path / "pinned", app={"image": name, **more}), code=code).stderr
+
+    def running():
+        image = site.server.api("/v1/job/pinned")["TaskGroups"][0]["Tasks"][0]["Config"]["image"]
+        return image, host.run("docker", "exec", str(containers(site, host, "pinned").get("app")), "cat", "/www/index.html", code=None).stdout
+
+    deploy()
+    assert running() == (f"{name}@{first.manifest}", "first")
+    with host.machine.entered():
+        registry.push(second, "team/app", "stable")
+    assert "Nothing has changed" in deploy(), "Compose does not look for a newer image either"
+    host.docker("pull", name)
+    deploy()
+    assert running() == (f"{name}@{second.manifest}", "second")
+    site.server.cli("job", "revert", "pinned", "0")
+    until("the first image to return", lambda: running() == (f"{name}@{first.manifest}", "first"))
+    deploy(pull_policy="always")
+    assert running() == (f"{name}@{second.manifest}", "second")
+    assert "Nothing has changed" in deploy(pull_policy="always")
+    registry.stop()
+    assert "cannot pull the image" in deploy(code=1, pull_policy="always")
+    assert running() == (f"{name}@{second.manifest}", "second")
 
 
 @long_test
