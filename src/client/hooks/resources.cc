@@ -1,9 +1,23 @@
 // What the scheduler gave the task: cpu, memory, cores.
 
 #include "client/hooks/task_hooks.h"
+#include "model/volume_backup.h"
+
+#include <algorithm>
 
 namespace nl::client {
 namespace {
+
+/// Backup jobs reserve no CPU, so that they fit on a full node. With the weight of that
+/// reservation, busy tasks would starve a WAL archiver, or a restore that a user waits for.
+constexpr std::int64_t kUrgentBackupCpuShares = 500;
+
+bool is_urgent_backup(const model::TaskGroup& group) {
+    return std::ranges::any_of(group.tasks, [](const model::Task& task) {
+        return task.driver == model::kBackupDriver &&
+               (task.name == model::kArchiveWal || task.name == model::kRestoreBackup);
+    });
+}
 
 class ResourcesHook final : public TaskHook {
 public:
@@ -23,7 +37,8 @@ public:
             return std::vector<FileWork>{};
         }
         if (at->second.cpu) {
-            c.spec.cpu_shares = at->second.cpu->cpu_shares;
+            c.spec.cpu_shares =
+                is_urgent_backup(c.group) ? kUrgentBackupCpuShares : at->second.cpu->cpu_shares;
             c.spec.cores = at->second.cpu->reserved_cores;
         }
         if (at->second.memory) {

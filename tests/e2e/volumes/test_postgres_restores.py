@@ -1,6 +1,7 @@
 """A restore ends with a database that the application can use, and the status says what can be restored."""
 
 import re
+from pathlib import Path
 
 import pytest
 from backup_support import TIMEOUT, shell, wait_status
@@ -17,6 +18,10 @@ def test_a_dropped_database_comes_back_with_its_password_and_a_hole_is_repaired(
         (job,) = agent.api().get(f"/v1/jobs?prefix=backup.host.{name}@backup")
         assert "own task" not in agent.cli("alloc", "logs", "-task", "backup", "-job", job["ID"]).stdout
         assert agent.api().get(f"/v1/volume/backup/{name}")["TestSchedule"] == "0 5 * * 0"
+        # With the lowest weight, busy tasks would starve the archiver.
+        (archiver,) = [one["ID"] for one in agent.api().get("/v1/allocations") if one["TaskGroup"] == "archive" and one["ClientStatus"] == "running"]
+        (weight,) = [file for name in (f"cpu/nomad*/{archiver}*/cpu.shares", f"nomad*/**/{archiver}*/cpu.weight") for file in Path("/sys/fs/cgroup").glob(name)]
+        assert int(weight.read_text()) > 2
         agent.cli("var", "put", f"nomad/jobs/{database.id}", "password=it's new")
         database.sql("create table orders as select 'first' as name")
         before_drop = database.sql("select now()")
