@@ -13,7 +13,8 @@ from typing import Any
 from backup_support import backup_agent, wait_status  # type: ignore[import-not-found]
 from harness import DEADLINE, free_port, processes_in, until  # type: ignore[import-not-found]
 
-PROGRAMS = next(iter(glob.glob("/usr/lib/postgresql/*/bin")), "")
+# tools/install_postgresql provides the version that `deploy` names. The system's is the fallback.
+PROGRAMS = os.environ.get("NL_POSTGRESQL") or next(iter(glob.glob("/usr/lib/postgresql/*/bin")), "")
 IS_USABLE = bool(os.geteuid() == 0 and PROGRAMS and shutil.which("restic"))
 JOB = """job "%(name)s-postgres" {
   meta {
@@ -32,7 +33,6 @@ JOB = """job "%(name)s-postgres" {
     }
     task "db" {
       run = <<-END
-        PATH=%(programs)s:$PATH
         if [ ! -s $PGDATA/PG_VERSION ]; then
           initdb --no-sync --wal-segsize=%(segment_mb)d -U app
           echo 'create database app' | postgres --single -F postgres
@@ -44,6 +44,7 @@ JOB = """job "%(name)s-postgres" {
       env {
         POSTGRES_USER = "app"
         PGDATA        = "/var/lib/postgresql/data/pgdata"
+        PATH          = "%(programs)s:/usr/bin:/bin"
         PGHOST        = "/tmp"
         PGPORT        = "%(port)d"
       }
@@ -120,6 +121,7 @@ def started(cluster: Any, folder: Path, database: Database, fill: bool = True) -
     agent = backup_agent(cluster, shared=folder / "shared")
     agent.cli("job", "run", "-detach", "-", input=database.job)
     database.wait_ready()
+    assert database.sql("select split_part(pg_read_file('postmaster.pid'), E'\\n', 1)") == "1", "PostgreSQL is not process 1"
     if fill:
         database.run("pgbench", "-iq")
     wait_status(agent, database.volume, "the first base backup", lambda status: status["LastBackupID"])
