@@ -180,6 +180,7 @@ def test_a_release_command_runs_once_per_version_with_the_volume(agent, tmp_path
     agent.cli("var", "set", "nomad/jobs/notes", "WORD=secret")
     once = agent.cli("job", "run-once", "-task", "mail", "notes", "cat /data/log; echo ${WORD}; exit 4", check=False)
     assert (once.returncode, once.stdout) == (4, "one\ntwo\nsecret\n"), once.stderr
+    assert agent.cli("job", "run-once", "notes", "echo", "-h", "db").stdout == "-h db\n"
 
 
 @pytest.mark.parametrize("is_dynamic", [False, True])

@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from harness import BINARY, DEADLINE, ROOT, Cluster, until
+from harness import BINARY, DEADLINE, ROOT, Cluster, slowdown, until
 from manual_pages import block_of, page_lines
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the exec driver needs root")
@@ -44,7 +44,7 @@ def test_the_advised_command_runs_only_the_failed_items(tmp_path):
 
         page = shell(server, tmp_path, "\n".join(page_lines(f"{ROOT}/docs/tutorials/batch.md", filled_in=[("seq -w 500", f"seq -w 001 {FILES}")])))
         job = lose_the_first_node(cluster, nodes, tmp_path / "out")
-        output = page.communicate(timeout=10 * DEADLINE)[0]
+        output = page.communicate(timeout=10 * DEADLINE * slowdown())[0]
         assert page.returncode == 1 and "\nhello\n" in output, output
         assert block_of("batch.md", "Input").replace("fit-3fa9c2d1", job) in output
         assert len(os.listdir(tmp_path / "out")) == FILES - 2
