@@ -99,9 +99,11 @@ def test_every_restore_path_loses_at_most_a_minute(tmp_path):
         with database.under_load():
             server.cli("cluster", "backup")
         database.sql("insert into orders values ('third')")
-        check = lose(database, server, status)
-        server = Machine(cluster, "new", ports)
+        spare = Machine(cluster, "new", ports)
         restore = ("install", "-restore", str(tmp_path / "s3.hcl"), "-key", str(tmp_path / "key"))
+        assert "the original cluster is still running" in spare.refused(*restore)
+        check = lose(database, server, status)
+        server = spare
         server.install(*restore).cli(*restore)
         check()
         assert database.sql("table orders", TIMELINE) == "first\nsecond\nthird\n4"
