@@ -58,6 +58,7 @@ export const JOB_TABS = [
   'clients',
   'dispatch',
   'runs',
+  'items',
   'outputs',
 ] as const;
 

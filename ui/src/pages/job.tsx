@@ -18,7 +18,7 @@ import { Menu, type MenuItem } from '../parts/menu';
 import { AccessDenied, Page, Problem, Section } from '../parts/page';
 import { Action, Empty, jobName, StatusText, Time } from '../parts/small';
 import { Tabs } from '../parts/tabs';
-import { type Place, to } from '../router';
+import { type JOB_TABS, type Place, to } from '../router';
 import JobOverview from './job/overview';
 import { childrenMenu, QueuePlace } from './job/queue';
 import { isParent, type JobTabProps } from './job/tab';
@@ -30,7 +30,7 @@ const SUMMARY_MS = 3000;
 type Tab = ComponentType<JobTabProps>;
 
 /** The tabs after the overview. `when` limits a tab to certain jobs. */
-const TABS: { name: string; text: string; Body: Tab; when?: (job: Job) => boolean }[] = [
+const TABS: { name: (typeof JOB_TABS)[number]; text: string; Body: Tab; when?: (job: Job) => boolean }[] = [
   { name: 'logs', text: 'Logs', Body: lazyPart(() => import('./job/logs')), when: (job) => !isParent(job) },
   {
     name: 'allocations',
