@@ -23,7 +23,7 @@ namespace nl::cli {
 namespace {
 
 constexpr const char* kDetachFromVariable =
-    "Do not wait until a job with canaries is healthy with the new value.";
+    "Do not wait until the jobs that roll out the new value are healthy.";
 
 // ---- what is to be written
 
