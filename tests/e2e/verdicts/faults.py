@@ -52,7 +52,9 @@ def job(name, script=SLEEP, *, kind="service", top="", group=SELDOM, task="", me
 
 
 def updated(name, script, update):
-    return job(name, script, group=ONCE + f'update {{\n min_healthy_time = "1s"\n{update}\n}}\n')
+    # On a busy machine, a task that exits at once may count as running for a few seconds.
+    healthy_after = "1s" if "sleep" in script else "30s"
+    return job(name, script, group=ONCE + f'update {{\n min_healthy_time = "{healthy_after}"\n{update}\n}}\n')
 
 
 def template(data):
