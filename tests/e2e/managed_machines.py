@@ -76,8 +76,7 @@ class ManagedMachine:
         """Returns the command's output and errors. `code` is the expected exit code, or None for any."""
         done = subprocess.run(["nsenter", "-t", self.init, "-n", "-m", "-p", "-u", *map(str, words)], env=self.environment, input=given,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=10 * DEADLINE, check=False)
-        log = self.root / "run/agent.log"
-        assert code in (None, done.returncode), f"{words} exited {done.returncode}:\n{done.stdout}\n{log.exists() and log.read_text()[-3000:]}"
+        assert code in (None, done.returncode), f"{words} exited {done.returncode}:\n{done.stdout}"
         return done.stdout
 
     def cli(self, *words, **options):
@@ -91,7 +90,10 @@ class ManagedMachine:
     def __enter__(self):
         return self
 
-    def __exit__(self, *args):
+    def __exit__(self, kind, *args):
+        log = self.root / "run/agent.log"
+        if kind and log.exists():
+            print(f"--- {self.name}\n{log.read_text()[-8000:]}")
         self.holder.kill()
         self.holder.wait()
         until("the machine's processes to end", lambda: not os.path.exists(f"/proc/{self.init}/ns/mnt"))

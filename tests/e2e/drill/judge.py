@@ -40,7 +40,12 @@ CORRECTION = r"corrected version|Correct the (cause|changed)"
 # A command is quoted, is followed by another, or ends its sentence.
 COMMAND = re.compile(r"([\"'`])nomad-lite (.*?)\1|nomad-lite ([a-z].*?)(?: &&|\.?$)")
 FORK = re.compile(r"To restore them into a copy: nomad-lite (.*-fork)")
-READ_ORDERS = """gosu 999:999 sh -ec 'pg_ctl start -o "-c archive_mode=off" >&2; psql -U app -XAtc "select id from orders"'"""
+# Runs in the database's image, on a restored copy.
+READ_ORDERS = """export PGDATA=/var/lib/postgresql/data/pgdata PGUSER=app
+pg_ctl start -o '-c archive_mode=off' >&2
+until [ "$(psql -XAtc 'select pg_is_in_recovery()')" = f ]; do pg_ctl status >&2; sleep 1; done
+psql -XAtc 'select id from orders'
+"""
 ONLY_IF_LOST = re.compile(r"\b[Ii]f .* lost")
 SITE_JOBS = ("shop", "shop-postgres")
 
@@ -168,8 +173,8 @@ class Judge:
         (copy,) = [one for one in self.terminal().get("/v1/volumes?type=host") if one["Name"] == words[-1]]
         (machine,) = [one for one in self.members if one.name == self.terminal().get(f"/v1/node/{copy['NodeID']}")["Name"]]
         path = self.terminal().get(f"/v1/volume/host/{copy['ID']}")["HostPath"]
-        rows = machine.sh(f"docker run --rm --network none -v {path}:/data -e PGDATA=/data/pgdata postgres:17 {READ_ORDERS}").stdout.split()
-        recovered = (self.client.confirmed.keys() & map(int, rows)) - set(self.client.stored(machine) or [])
+        read = f"docker run --rm --network none -v {path}:/var/lib/postgresql/data postgres:17 gosu 999:999 sh -ec {shlex.quote(READ_ORDERS)}"
+        recovered = self.missing_rows(machine) & set(map(int, machine.sh(read, timeout=COMMAND_ENDS_WITHIN).stdout.split()))
         self.note(f"the copy has {len(recovered)} confirmed rows that the database lacks")
         for order in recovered:
             del self.client.confirmed[order]
@@ -305,14 +310,18 @@ class Judge:
                 raise AssertionError(f"nothing needs attention, but requests fail: {sorted(errors)}")
             self.clock.wait(BETWEEN_READINGS)
 
+    def missing_rows(self, machine):
+        """Returns the confirmed orders that the database behind this machine lacks."""
+        confirmed, timer = set(self.client.confirmed), Timer()
+        while (stored := self.client.stored(machine)) is None:
+            assert not timer.exceeds(REPORTED_WITHIN), f"the rows cannot be read through {machine}"
+            self.clock.wait(BETWEEN_READINGS)
+        assert len(stored) == len(set(stored)), "the table has duplicate primary keys"
+        return confirmed - set(stored)
+
     def check_rows(self):
         """Every machine must lead to a database that has all confirmed rows."""
         for machine in self.members:
-            confirmed, timer = dict(self.client.confirmed), Timer()
-            while (stored := self.client.stored(machine)) is None:
-                assert not timer.exceeds(REPORTED_WITHIN), f"the rows cannot be read through {machine}"
-                self.clock.wait(BETWEEN_READINGS)
-            assert len(stored) == len(set(stored)), "the table has duplicate primary keys"
-            missing = collections.Counter(confirmed[order].machine.name for order in confirmed.keys() - stored)
+            missing = collections.Counter(self.client.confirmed[order].machine.name for order in self.missing_rows(machine))
             assert not missing, f"{missing.total()} confirmed rows are missing; these machines confirmed them: {dict(missing)}"
-        self.note(f"all {len(confirmed)} confirmed rows are there")
+        self.note(f"all {len(self.client.confirmed)} confirmed rows are there")

@@ -13,7 +13,7 @@ import subprocess
 import time
 
 from deploy_support import write
-from drill.judge import Judge
+from drill.judge import ENDS_WITHIN, Judge, Timer
 from drill.machines import FREE_BYTES, SUBNET
 from drill.observers import HOST
 from harness import BINARY, until
@@ -21,7 +21,7 @@ from verdicts.faults import FAULTS, SLEEP, updated
 
 VOLUME = "shop-postgres_data"
 DEPLOY = ("deploy", "-with", "postgres", "-host", HOST, "-command", "sh /shop/start")
-# The time in which a removed machine that returns learns of its removal, and the rows that it has confirmed meanwhile are reported.
+# The time in which a removed machine that returns learns of its removal.
 RETURN_NOTICED_WITHIN = 30
 # Longer than a node waits for its servers at boot.
 LATE_BOOT = 75
@@ -97,6 +97,10 @@ class Drill(Judge):
             machine.repair(*machine.faults)
             self.after(RETURN_NOTICED_WITHIN)
         self.settle(began)
+        # Rows that a returning machine has confirmed must be reported as a fork, whose copy has them.
+        timer = Timer()
+        while self.missing_rows(self.members[0]) and not timer.exceeds(ENDS_WITHIN):
+            self.settle(began)
         self.check_rows()
         for machine in removed:
             if machine in returning:
