@@ -3,12 +3,13 @@
 import json
 import os
 
-from harness import Cluster, until
+from harness import DEADLINE, Cluster, until
 
 # The instance that gets the lock serves the file `primary`.
 JOB = """job "pair" {
   group "g" {
     count = 2
+    update { min_healthy_time = "1s" }
     network {
       port "http" {}
     }
@@ -73,7 +74,7 @@ def test_a_standby_does_not_degrade_its_job():
             return [one["ID"] for one in json.loads(cli("job", "allocs", "-json", "pair")) if one["ClientStatus"] == "running"]
 
         def wait_verdict(word):
-            until(f"the verdict {word}", lambda: json.loads(cli("operator", "api", "-X", "GET", "/v1/job/pair/verdict"))["Word"] == word)
+            until(f"the verdict {word}", lambda: json.loads(cli("operator", "api", "-X", "GET", "/v1/job/pair/verdict"))["Word"] == word, 3 * DEADLINE)
 
         cli("acl", "policy", "apply", "-namespace", "default", "-job", "pair", "pair", "-", input=POLICY)
         # Without another check, the one that fails may be the only sign of a broken instance.

@@ -131,6 +131,7 @@ ELSEWHERE = {
     "nomad-lite server join HOST": "tests/e2e/cluster/test_regions.py",
     "deploy -with postgres": "tests/e2e/deploy/test_deploy_containers.py",
     "job stop -children": "tests/e2e/jobs/test_queue.py",
+    "install -restore": "tests/e2e/volumes/test_postgres_recovery.py",
     "volume backup -test": "tests/e2e/volumes/test_postgres_recovery.py",
     "volume restore -time": "tests/e2e/volumes/test_postgres_recovery.py",
     "deploy -local-image shop-image": "tests/e2e/deploy/test_deploy_containers.py",
