@@ -2,6 +2,7 @@
 
 Everything made here is removed again: namespaces take their links with them. Needs root, ip and iptables; `why_not()` says what is missing.
 """
+import contextlib
 import ctypes
 import http.client
 import itertools
@@ -48,6 +49,17 @@ def enter(namespace):
     with open(f"/run/netns/{namespace}", "rb") as f:
         if LIBC.setns(f.fileno(), CLONE_NEWNET) != 0:
             raise OSError(ctypes.get_errno(), f"setns {namespace}")
+
+
+@contextlib.contextmanager
+def entered(namespace):
+    """Like `enter`, but only for the length of the block."""
+    with open("/proc/thread-self/ns/net", "rb") as own:
+        enter(namespace)
+        try:
+            yield
+        finally:
+            assert LIBC.setns(own.fileno(), CLONE_NEWNET) == 0, ctypes.get_errno()
 
 
 class Server(Process):

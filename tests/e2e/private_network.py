@@ -1,6 +1,5 @@
 """Installed machines in network namespaces that share a private network, and sockets inside their allocations."""
 import contextlib
-import ctypes
 import http.client
 import json
 import os
@@ -13,6 +12,7 @@ from pathlib import Path
 import dns_client
 import netns
 import pytest
+from driver_support import busybox_layer
 from harness import DEADLINE, slowdown, until
 from installed import Machine
 
@@ -60,14 +60,8 @@ class Place:
     def __init__(self, namespace):
         self.namespace = namespace
 
-    @contextlib.contextmanager
     def entered(self):
-        with open("/proc/thread-self/ns/net", "rb") as own:
-            netns.enter(self.namespace)
-            try:
-                yield
-            finally:
-                assert netns.LIBC.setns(own.fileno(), netns.CLONE_NEWNET) == 0, ctypes.get_errno()
+        return netns.entered(self.namespace)
 
     def sh(self, script):
         with self.entered():
@@ -199,6 +193,21 @@ class Site(netns.NetCluster):
         else:
             self.hosts.append(Host(self, name, self.behind_nat(number, nat).namespace, f"192.168.{number}.2", config))
         return self.hosts[-1]
+
+    def machine_with_docker(self, name):
+        """Adds a machine with a load balancer and its own Docker engine, which has the image local/busybox:1."""
+        root = Path(self.folder, "d" + name)
+        publish = 'client {\npublish {\nhttp = "0.0.0.0:80"\n}\n}\n'
+        host = self.machine(name, publish + f'plugin "docker" {{\nconfig {{\nendpoint = "unix://{root}.sock"\n}}\n}}\n')
+        host.environment["DOCKER_HOST"] = f"unix://{root}.sock"
+        with open(f"{root}.log", "wb") as log:
+            self.engines.append(subprocess.Popen(
+                [*host.before, "dockerd", f"--data-root={root}", f"--exec-root={root}x", f"--pidfile={root}.pid", f"--host=unix://{root}.sock",
+                 "--storage-driver=vfs", "--shutdown-timeout=1"], stdout=log, stderr=log))
+        until("the engine's socket", Path(f"{root}.sock").exists)
+        subprocess.run(["docker", "import", "-", "local/busybox:1"], env=host.environment, input=busybox_layer(), check=True)
+        host.sh("iptables -P FORWARD DROP")
+        return host
 
     def install(self, network=True, servers=1):
         self.server = self.hosts[0]

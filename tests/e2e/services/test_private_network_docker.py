@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 from deploy_support import edit, write
-from driver_support import busybox_layer
 from harness import ROOT, until
 from private_network import Place, Site, long_test
 from volumes.test_compose_data import POSTGRES_IMAGE, PROGRAMS
@@ -69,17 +68,7 @@ def a_site():
     with Site(3) as site:
         site.outsider = Place(f"nl{site.tag}-3")
         for name in "ab":
-            root = Path(site.folder, "d" + name)
-            publish = 'client {\npublish {\nhttp = "0.0.0.0:80"\n}\n}\n'
-            host = site.machine(name, publish + f'plugin "docker" {{\nconfig {{\nendpoint = "unix://{root}.sock"\n}}\n}}\n')
-            host.environment["DOCKER_HOST"] = f"unix://{root}.sock"
-            with open(f"{root}.log", "wb") as log:
-                site.engines.append(subprocess.Popen(
-                    [*host.before, "dockerd", f"--data-root={root}", f"--exec-root={root}x", f"--pidfile={root}.pid", f"--host=unix://{root}.sock",
-                     "--storage-driver=vfs", "--shutdown-timeout=1"], stdout=log, stderr=log))
-            until("the engine's socket", Path(f"{root}.sock").exists)
-            docker(host, "import", "-", "local/busybox:1", given=busybox_layer())
-            host.sh("iptables -P FORWARD DROP")
+            site.machine_with_docker(name)
         site.install(servers=2)
         site.hosts[1].environment["NOMAD_TOKEN"] = next(site.server.files.glob("*token")).read_text().strip()
         site.wait_linked()
