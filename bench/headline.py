@@ -2,7 +2,7 @@
 """Measures the README's figures side by side with Nomad and etcd in one run, prints them as a table, and draws their chart.
 
 usage: sudo bench/headline.py [--binary PATH] [--nomad PATH] [--seconds N] [--only NAME[,NAME]] [--chart FILE]
-It needs the release build, Debian's etcd-server, and the Nomad of tools/install_nomad. It runs in private namespaces, and takes about eight
+It needs the release build, Debian's etcd-server, and the Nomad of tools/install_nomad. It runs in private namespaces, and takes about twelve
 minutes on an otherwise idle machine.
 """
 
@@ -33,6 +33,7 @@ STARTS = 11
 IDLE_TASKS = 40
 BACKLOG = 1000
 FAILOVERS = 5
+OUTAGES = 3
 WAIT_SECONDS = 300
 HTTP_PORT = 5046
 CGROUP = "headline.slice"
@@ -178,6 +179,11 @@ def failover(options: Options) -> list[Figure]:
     return both("From a killed leader to the next write", "ms", False, median_ms)(options)
 
 
+def outage(program: str) -> float:
+    samples = results(sys.executable, ROOT / "bench/failover_bench.py", program, "--cases", "follower", "--rounds", OUTAGES)
+    return statistics.median(float(sample["seconds_without_answer"]) for sample in samples)
+
+
 def both(title: str, unit: str, more_is_better: bool, measure: Callable[[str], float]) -> Callable[[Options], list[Figure]]:
     return lambda options: [Figure(title, unit, more_is_better, {"nomad-lite": measure(options.binary), "Nomad": measure(options.nomad)})]
 
@@ -189,6 +195,7 @@ PARTS = {
     "start": both("From submission to a running process", "ms", False, start_time),
     "backlog": both(f"Server CPU per job, with {BACKLOG:,} waiting", "ms", False, backlog),
     "failover": failover,
+    "outage": both("From a dead machine to the site's next answer", "s", False, outage),
     "memory": both("Memory per idle task", "MB", False, memory_per_task),
 }
 
