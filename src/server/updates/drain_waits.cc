@@ -1,8 +1,10 @@
 #include "server/updates/drain_waits.h"
 
+#include "model/allocation/instance_data.h"
 #include "sched/reconcile/availability.h"
 #include "sched/reconcile/group_capacity.h"
 #include "server/updates/replacements.h"
+#include "state/queries/sticky_disks.h"
 
 #include <fmt/ranges.h>
 
@@ -16,6 +18,8 @@ namespace nl::server {
 namespace {
 
 constexpr std::size_t kDrainWaitsNamed = 5;
+/// Every drain stops tasks, so that is worth an event only when it takes long.
+constexpr Duration kSlowEndNamedAfter = minutes(1);
 
 /// Returns true if another allocation of the group is starting, and so may end the wait.
 bool has_starting_instance(
@@ -58,7 +62,35 @@ std::string wait_of_group(
     return "";
 }
 
+/// Returns what an allocation that has ended, or was told to, has held the drain up for, or "".
+std::string wait_of_ending_alloc(
+    const state::Snapshot& snapshot, const state::AllocView& alloc, WallTime wall
+) {
+    if (wall < WallTime{alloc.modify_time()} + kSlowEndNamedAfter) {
+        return "";
+    }
+    if (!alloc.has_stopped()) {
+        return fmt::format("the node to confirm that {} has stopped", alloc.name());
+    }
+    return has_disk_to_copy(snapshot, alloc)
+               ? fmt::format("a successor to copy the disk of {}", alloc.name())
+               : "";
+}
+
 }  // namespace
+
+bool has_disk_to_copy(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+    const state::StickyDisk* disk =
+        model::migrates_disk(alloc.group()) ? state::disk_owned_by(snapshot, alloc.id()) : nullptr;
+    if (disk == nullptr) {
+        return false;
+    }
+    const model::Evaluation* retry = snapshot.eval(alloc.details().followup_eval_id);
+    const auto job = snapshot.job(alloc.namespace_(), alloc.job_id());
+    const bool is_rescheduled = retry != nullptr && !model::is_terminal(retry->status) &&
+                                !alloc.server_terminal() && job != nullptr && !job->stop;
+    return is_rescheduled || state::is_disk_awaited(snapshot, alloc);
+}
 
 std::string drain_wait(const state::Snapshot& snapshot, const model::Node& node, WallTime wall) {
     std::set<std::tuple<std::string, std::string, std::string>> groups;
@@ -67,6 +99,8 @@ std::string drain_wait(const state::Snapshot& snapshot, const model::Node& node,
         if (!alloc.terminal() &&
             groups.emplace(alloc.namespace_(), alloc.job_id(), alloc.task_group()).second) {
             waits.insert(wait_of_group(snapshot, alloc, wall));
+        } else if (alloc.terminal()) {
+            waits.insert(wait_of_ending_alloc(snapshot, alloc, wall));
         }
     }
     waits.erase("");

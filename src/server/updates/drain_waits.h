@@ -11,6 +11,9 @@
 
 namespace nl::server {
 
+/// Returns true if the allocation's migrating disk is about to be copied from its node.
+bool has_disk_to_copy(const state::Snapshot& snapshot, const state::AllocView& alloc);
+
 /// Returns what the node's drain waits for, or "" if it makes progress by itself.
 std::string drain_wait(const state::Snapshot& snapshot, const model::Node& node, WallTime wall);
 

@@ -1,6 +1,5 @@
 #include "server/updates/drainer.h"
 
-#include "model/allocation/instance_data.h"
 #include "model/csi_use.h"
 #include "sched/reconcile/group_capacity.h"
 #include "server/nodes/node_evals.h"
@@ -65,20 +64,6 @@ bool releases_volumes(const state::Snapshot& snapshot, const Uuid& node) {
         }
     }
     return false;
-}
-
-/// Returns true if the allocation's migrating disk is about to be copied from its node.
-bool has_disk_to_copy(const state::Snapshot& snapshot, const state::AllocView& alloc) {
-    const state::StickyDisk* disk =
-        model::migrates_disk(alloc.group()) ? state::disk_owned_by(snapshot, alloc.id()) : nullptr;
-    if (disk == nullptr) {
-        return false;
-    }
-    const model::Evaluation* retry = snapshot.eval(alloc.details().followup_eval_id);
-    const auto job = snapshot.job(alloc.namespace_(), alloc.job_id());
-    const bool is_rescheduled = retry != nullptr && !model::is_terminal(retry->status) &&
-                                !alloc.server_terminal() && job != nullptr && !job->stop;
-    return is_rescheduled || state::is_disk_awaited(snapshot, alloc);
 }
 
 /// Returns the instances of services whose sticky disk is still on the node.

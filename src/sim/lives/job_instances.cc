@@ -480,7 +480,15 @@ private:
         if (faults_.node_loss || !names_.at(stopping.alloc).starts_with(kWebJob)) {
             return;
         }
-        const std::int64_t promised = std::max<std::int64_t>(web_.task_groups[0].count - 1, 1);
+        // Without room for a successor, a restart or a changed secret may stop the only instance.
+        const state::Snapshot snapshot = cluster().snapshot();
+        const auto alloc = snapshot.alloc(stopping.alloc);
+        const auto* record = alloc ? alloc->details().replacement.get() : nullptr;
+        const bool stops_first = faults_.full_nodes && record != nullptr &&
+                                 record->owner != model::ReplacementOwner::Drain &&
+                                 record->order == model::ReplacementOrder::StopFirst;
+        const std::int64_t promised =
+            std::max<std::int64_t>(web_.task_groups[0].count - 1, stops_first ? 0 : 1);
         const std::int64_t left = serving_processes(kWebJob, stopping);
         if (left < promised && left < serving_processes(kWebJob)) {
             violate(kWebJob, fmt::format("outage: {} serve after {} stops", left, stopping.alloc));

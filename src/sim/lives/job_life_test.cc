@@ -63,6 +63,11 @@ TEST(JobLife, EveryWaitEndsOrIsNamedOnFullNodes) {
           run_switches, run_rollouts, run_rebalances, run_disruptions, run_guarantees, run_convergence, run_instances}) {
         EXPECT_EQ(all(run, faults, 20).violation, "");
     }
+    faults.full_disks = true;
+    // A task that does not stop holds a drain up.
+    EXPECT_EQ(run_instances(910063, faults).violation, "");
+    // A changed secret stops the only instance.
+    EXPECT_EQ(run_instances(910088, faults).violation, "");
 }
 
 TEST(JobLife, ShortPartitionsStartOnlySpares) {
