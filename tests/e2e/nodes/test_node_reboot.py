@@ -134,8 +134,10 @@ def test_tasks_are_back_with_all_that_was_prepared_for_them():
             wait_ready(agent)
             for one in allocs:
                 wait_output(agent, one["ID"], "(?m)^2: " + expected[one["TaskGroup"]])
-                state = agent.api().get(f"/v1/allocation/{one['ID']}")["TaskStates"]["t"]
-                assert state["State"] == "running" and state["Restarts"] == 0, state
+                # The output can arrive before the node's report.
+                state = agent.api().wait("the task to run again", f"/v1/allocation/{one['ID']}",
+                                         lambda alloc: alloc["TaskStates"]["t"]["State"] == "running" and alloc["TaskStates"]["t"])
+                assert state["Restarts"] == 0, state
             assert below_mounts(os.path.join(agent.data_dir, "alloc")) == ""
             agent.api().delete(f"/v1/job/{name}?purge=true")
             until("the tasks to end", lambda: not agent.api().get("/v1/allocations") or all(
