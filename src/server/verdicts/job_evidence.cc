@@ -459,7 +459,10 @@ private:
             if (!is_deploying() && inspect_replacement(alloc)) {
                 return;
             }
-            if (const auto& files = alloc.details().rollout; files && model::has_failed(*files)) {
+            // A template change is not to blame if the allocation had already failed its
+            // deployment.
+            const auto& files = alloc.details().rollout;
+            if (files && model::has_failed(*files) && alloc.healthy().value_or(true)) {
                 seen_.states.release = Release::BadFiles;
                 seen_.release = failure_of(state_, alloc);
                 seen_.release.what = files->why;

@@ -95,6 +95,8 @@ constexpr JobRule kJobRules[] = {
      {"changed-files", "failing", "unhealthy after a template change: {what}", "Correct the changed variable or secret. Until then, the other allocations keep their old files.", Source::Release, "variables"}},
     {{.release = {Release::NotReplaced}},
      {"successor-failed", "degraded", "a new allocation failed, so the old one keeps running with its old files: {what}", "{hint} Correct the cause, such as a changed secret, or try again: nomad-lite job restart -rolling{namespace} {job}", Source::Release}},
+    {{.checks = {Checks::SomeFail}, .release = {Release::Failed}},
+     {"some-checks-fail", "degraded", "the last update failed, and in {share}, {what}", "{hint} Run a corrected version, or go back: nomad-lite job rollback{namespace} {job}", Source::Checks}},
     {{.checks = {Checks::SomeFail}},
      {"some-checks-fail", "degraded", "in {share}, {what}", "{hint}", Source::Checks}},
     {{.tasks = {Tasks::Away}},

@@ -501,7 +501,7 @@ private:
         trace(fmt::format("{} is {}: {} {}", id, verdict.word, verdict.reason, verdict.help));
         if (verdict.help.contains("nomad-lite job eval -force-reschedule " + id)) {
             admin_.force_reschedule(id);
-        } else if (verdict.help.contains("nomad-lite job revert " + id) ||
+        } else if (verdict.help.contains("nomad-lite job rollback " + id) ||
                    verdict.cause == "no-room") {
             cluster().run_job(id == kWebJob ? web_ : store_);
         } else if (verdict.help.contains("nomad-lite deployment fail")) {

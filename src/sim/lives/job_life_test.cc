@@ -59,8 +59,20 @@ TEST(JobLife, EveryWaitEndsOrIsNamedOnFullNodes) {
     LifeFaults faults = kEverything;
     faults.full_nodes = true;
     for (const ::nl::sim::Run run :
-         {run_updates, run_groups, run_system_updates, run_drains, run_batches, run_services, run_steps,
-          run_switches, run_rollouts, run_rebalances, run_disruptions, run_guarantees, run_convergence, run_instances}) {
+         {run_updates,
+          run_groups,
+          run_system_updates,
+          run_drains,
+          run_batches,
+          run_services,
+          run_steps,
+          run_switches,
+          run_rollouts,
+          run_rebalances,
+          run_disruptions,
+          run_guarantees,
+          run_convergence,
+          run_instances}) {
         EXPECT_EQ(all(run, faults, 20).violation, "");
     }
     faults.full_disks = true;
@@ -68,6 +80,8 @@ TEST(JobLife, EveryWaitEndsOrIsNamedOnFullNodes) {
     EXPECT_EQ(run_instances(910063, faults).violation, "");
     // A changed secret stops the only instance.
     EXPECT_EQ(run_instances(910088, faults).violation, "");
+    // A secret changes after a mistyped check has failed its deployment.
+    EXPECT_EQ(run_instances(920083, faults).violation, "");
 }
 
 TEST(JobLife, ShortPartitionsStartOnlySpares) {
