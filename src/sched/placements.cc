@@ -169,12 +169,12 @@ private:
             request.previous->move_owner != model::ReplacementOwner::Drain) {
             return false;
         }
-        // Reservations and lost connections pass, so they are no reason to stop an instance.
+        // Reservations, outages and maintenance pass, so they are no reason to stop an instance.
         const Input lasting{
             .eval = in_.eval, .snapshot = in_.snapshot, .now = in_.now, .rng = in_.rng
         };
         Rng rng = in_.rng;
-        Placer emptied(lasting, *request.job, rng);
+        Placer emptied(lasting, *request.job, rng, {}, NodeScope::Returning);
         emptied.add_existing(allocs_);
         emptied.release(*request.previous);
         return !emptied.fits_without_other_jobs(request);

@@ -67,7 +67,8 @@ Candidates::Candidates(
     const state::Snapshot& snapshot,
     const model::Job& job,
     std::span<const Uuid> unreachable,
-    std::span<const model::Job* const> older
+    std::span<const model::Job* const> older,
+    NodeScope scope
 )
     : snapshot_(snapshot) {
     const state::Columns& all = snapshot.columns();
@@ -115,7 +116,10 @@ Candidates::Candidates(
             }
             ++nodes_in_pool_;
             const std::uint32_t datacenter = chunk.datacenter[i];
-            if (!chunk.schedulable(i) || !datacenters.get(datacenter, [&] {
+            const bool is_in_scope = scope == NodeScope::Schedulable
+                                         ? chunk.schedulable(i)
+                                         : (chunk.flags[i] & state::kNodeDraining) == 0;
+            if (!is_in_scope || !datacenters.get(datacenter, [&] {
                     return any_version(in_datacenters, datacenter);
                 })) {
                 continue;

@@ -20,6 +20,9 @@ namespace nl::sched {
 inline constexpr std::string_view kDefaultPool = "default";
 inline constexpr std::string_view kAllPools = "all";
 
+/// With `Returning`, nodes that are ineligible or down count too, unless they are being drained.
+enum class NodeScope : unsigned char { Schedulable, Returning };
+
 class Candidates {
 public:
     /// The pools and datacenters of the `older` versions count too.
@@ -27,7 +30,8 @@ public:
         const state::Snapshot& snapshot,
         const model::Job& job,
         std::span<const Uuid> unreachable = {},
-        std::span<const model::Job* const> older = {}
+        std::span<const model::Job* const> older = {},
+        NodeScope scope = NodeScope::Schedulable
     );
 
     std::uint32_t size() const { return static_cast<std::uint32_t>(slots_.size()); }

@@ -52,7 +52,11 @@ bool preemption_enabled(const state::Snapshot& snapshot, std::string_view type) 
 Placer::~Placer() = default;
 
 Placer::Placer(
-    const Input& input, const model::Job& job, Rng& rng, std::span<const model::Job* const> older
+    const Input& input,
+    const model::Job& job,
+    Rng& rng,
+    std::span<const model::Job* const> older,
+    NodeScope scope
 )
     : snapshot_(input.snapshot),
       in_(input),
@@ -60,7 +64,7 @@ Placer::Placer(
       rng_(rng),
       algorithm_(algorithm_for(snapshot_, job)),
       may_preempt_(preemption_enabled(snapshot_, job.type)),
-      candidates_(snapshot_, job, input.unreachable, older),
+      candidates_(snapshot_, job, input.unreachable, older, scope),
       packing_(snapshot_, regexes_),
       quota_(snapshot_, job.namespace_, job.region) {
     for (const NodeTaken& taken : input.taken) {
@@ -578,7 +582,8 @@ std::set<std::string_view> plugins_in_use(
     const state::Snapshot& snapshot, const Uuid& node, const model::Job& job
 ) {
     std::set<std::string_view> out;
-    const auto add = [&](const std::string& ns, const model::TaskGroup& group, std::uint32_t index) {
+    const auto add = [&](const std::string& ns, const model::TaskGroup& group, std::uint32_t index
+                     ) {
         for (const auto& [id, request] : model::csi_requests(group, index)) {
             if (const model::CSIVolume* volume = snapshot.csi_volume(ns, id)) {
                 out.insert(volume->plugin_id);

@@ -12,10 +12,10 @@
 #include "sched/feasible/candidates.h"
 #include "sched/feasible/feasible.h"
 #include "sched/feasible/quota_use.h"
+#include "sched/move_gain.h"
 #include "sched/place/rank.h"
 #include "sched/reconcile/reconcile.h"
 #include "sched/scheduler.h"
-#include "sched/move_gain.h"
 #include "state/snapshot.h"
 
 #include <cstdint>
@@ -58,7 +58,8 @@ public:
         const Input& input,
         const model::Job& job,
         Rng& rng,
-        std::span<const model::Job* const> older = {}
+        std::span<const model::Job* const> older = {},
+        NodeScope scope = NodeScope::Schedulable
     );
     Placer(const Placer&) = delete;
     Placer& operator=(const Placer&) = delete;

@@ -48,8 +48,15 @@ bool is_available_alloc(
     }
     const auto& rollout = alloc.details().rollout;
     if (rollout) {
+        // A check that was changed in place is newer than the rollout's result.
+        const bool fails_changed_check =
+            !alloc.healthy().value_or(!awaits_deployment_health(snapshot, alloc)) &&
+            std::ranges::any_of(snapshot.services_of_alloc(alloc.id()), [](const auto& service) {
+                return service.unhealthy;
+            });
         // There is no time-based fallback, because reports may be late and clocks may jump.
-        return rollout->healthy.value_or(false) && !model::has_turn(*rollout);
+        return rollout->healthy.value_or(false) && !model::has_turn(*rollout) &&
+               !fails_changed_check;
     }
     const bool takes_turns = std::ranges::any_of(group.tasks, model::uses_rollout_mode);
     // With rollouts, the deployment's health result may predate the running tasks.
@@ -76,6 +83,12 @@ bool is_available_alloc(
         }
     }
     return since + ripe <= wall;
+}
+
+bool awaits_new_health_report(const state::AllocView& alloc) {
+    const auto& rollout = alloc.details().rollout;
+    return alloc.client_status() == model::AllocClientStatus::Running &&
+           alloc.healthy().value_or(false) && rollout && !rollout->healthy.has_value();
 }
 
 bool is_leaving(const state::Snapshot& snapshot, const state::AllocView& alloc) {

@@ -20,6 +20,10 @@ bool is_available_alloc(
     WallTime wall
 );
 
+/// Returns true for an allocation that was healthy, and whose node is judging it again, such as
+/// after a restart of the agent. It may be serving, although nothing can count on that.
+bool awaits_new_health_report(const state::AllocView& alloc);
+
 /// Returns true if the allocation is marked for migration, or rebalancing is about to stop it.
 bool is_leaving(const state::Snapshot& snapshot, const state::AllocView& alloc);
 

@@ -70,7 +70,8 @@ bool is_planned_disruption(
 ) {
     return !alloc.terminal() && !alloc.canary() && alloc.job().type == "service" &&
            state::move_request(snapshot, alloc).kind == state::MoveKind::Planned &&
-           is_available_alloc(snapshot, alloc, alloc.group(), wall);
+           (is_available_alloc(snapshot, alloc, alloc.group(), wall) ||
+            awaits_new_health_report(alloc));
 }
 
 std::int64_t room_to_stop(
@@ -82,7 +83,7 @@ std::int64_t room_to_stop(
         if (alloc.task_group() != planned.task_group()) {
             continue;
         }
-        if (is_planned_disruption(snapshot, alloc, wall)) {
+        if (is_planned_disruption(snapshot, alloc, wall) && !awaits_new_health_report(alloc)) {
             capacity.keep(alloc);
         } else {
             capacity.add(snapshot, alloc, wall);

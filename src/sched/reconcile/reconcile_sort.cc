@@ -153,7 +153,8 @@ void Reconciler::sort_finished(const model::TaskGroup& group, const Alloc& alloc
         return;
     }
     if (deployment_ != nullptr && model::is_active(deployment_->status) &&
-        alloc.deployment_id == deployment_->id && !alloc.may_reschedule) {
+        alloc.deployment_id == deployment_->id && !alloc.may_reschedule &&
+        deployment_->task_groups.contains(group.name)) {
         // Whether it may be tried again, or fails the deployment, is the deployment's business.
         sorted.keep.push_back(&alloc);
         waiting_ = true;

@@ -243,6 +243,23 @@ bool has_what_it_needs(const model::DeploymentState& s) {
     return s.healthy_allocs >= (canaries ? s.desired_canaries : s.desired_total);
 }
 
+/// Returns true if the group has reached its count of healthy allocations, but some of them have
+/// failed since and have no healthy replacement.
+bool has_lost_healthy_allocs(
+    const state::Snapshot& snapshot, const model::Deployment& d, const std::string& group
+) {
+    const model::DeploymentState& s = d.task_groups.at(group);
+    if (s.unhealthy_allocs == 0 || (s.desired_canaries > 0 && !s.promoted)) {
+        return false;
+    }
+    std::int64_t healthy = 0;
+    for (const state::AllocView alloc : snapshot.allocs_of_deployment(d.id)) {
+        healthy +=
+            alloc.task_group() == group && !alloc.terminal() && alloc.healthy().value_or(false);
+    }
+    return healthy < s.desired_total;
+}
+
 /// Of a job's first version everything is placed at once, and there is nothing older to replace:
 /// the scheduler is needed again when the whole is healthy, and not for each step on the way there.
 bool scheduler_can_go_on(const model::Job& job, const model::Deployment& d) {
@@ -277,7 +294,22 @@ Progress progress_of(
     Progress out;
     for (const auto& [name, state] : d.task_groups) {
         out.healthy += state.healthy_allocs;
-        if (!has_what_it_needs(state) && state.progress_deadline.ns > 0 &&
+        const bool has_relapsed =
+            has_what_it_needs(state) && has_lost_healthy_allocs(snapshot, d, name);
+        if (has_relapsed) {
+            // The group's own deadline may have passed long ago, while other groups were updated.
+            deadlines.try_emplace(
+                name,
+                Deadline{
+                    state.require_progress_by,
+                    clocks.now + state.progress_deadline,
+                    state.healthy_allocs
+                }
+            );
+        } else if (has_what_it_needs(state)) {
+            deadlines.erase(name);
+        }
+        if ((has_relapsed || !has_what_it_needs(state)) && state.progress_deadline.ns > 0 &&
             !state.require_progress_by.is_zero()) {
             const Instant by = progress_by(deadlines[name], state, clocks);
             if (by <= clocks.now) {

@@ -170,6 +170,24 @@ TEST_F(Deploying, EachGroupHasItsOwnDeadline) {
     EXPECT_EQ(latest().status_description, "Failed due to progress deadline");
 }
 
+TEST_F(Deploying, EndsIfAHealthyAllocationFailsAndItsReplacementsDoToo) {
+    model::Job job = shop(2);
+    job.task_groups[1].update->min_healthy_time = seconds(50);
+    cluster.run_job(job);
+    cluster.advance(seconds(20));
+    ASSERT_EQ(latest().task_groups.at("a").healthy_allocs, 2);
+    cluster.fate = [](const model::Allocation&, const model::Job&) {
+        return FakeFate{.ends_after = seconds(1)};
+    };
+    for (const Uuid& id : cluster.live("shop")) {
+        if (cluster.snapshot().alloc(id)->name() == "shop.a[0]") {
+            cluster.end_alloc(cluster.node_of(id), id, model::AllocClientStatus::Failed);
+        }
+    }
+    cluster.advance(minutes(12));
+    EXPECT_EQ(latest().status, DeploymentStatus::Failed);
+}
+
 // A thousand small jobs would be a thousand entries of the log.
 TEST_F(Deploying, ThoseThatAreHealthyTogetherWakeTheSchedulerWithOneCommand) {
     constexpr std::size_t kJobs = 6;

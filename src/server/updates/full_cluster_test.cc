@@ -109,6 +109,19 @@ TEST_P(FullCluster, ADrainStopsWhatNoOtherNodeCouldRun) {
     EXPECT_FALSE(node(drained).drain_strategy);
 }
 
+TEST_P(FullCluster, ADrainWaitsForANodeThatIsStillIneligible) {
+    const Uuid maintained = add_node();
+    admin.drain(maintained, hours(1));
+    const Uuid drained = add_node();
+    const std::vector<Uuid> before = deploy();
+    admin.drain(drained, hours(1));
+    cluster.advance(minutes(5));
+    EXPECT_EQ(cluster.live("web"), before);
+    admin.undrain(maintained);
+    cluster.advance(minutes(1));
+    EXPECT_FALSE(node(drained).drain_strategy);
+}
+
 TEST_P(FullCluster, ADrainStopsOnlyWithinItsLimitAndNamesItsWait) {
     const Uuid drained = add_node(16'000);
     group().count = 3;

@@ -487,8 +487,20 @@ private:
         const bool stops_first = faults_.full_nodes && record != nullptr &&
                                  record->owner != model::ReplacementOwner::Drain &&
                                  record->order == model::ReplacementOrder::StopFirst;
-        const std::int64_t promised =
-            std::max<std::int64_t>(web_.task_groups[0].count - 1, stops_first ? 0 : 1);
+        // A drain also stops what no other node could run.
+        const auto is_other_home = [&](const model::Node& node) {
+            const auto& reserved = node.reserved_resources;
+            const std::int64_t size_mb =
+                node.node_resources->memory->memory_mb -
+                (reserved && reserved->memory ? reserved->memory->memory_mb : 0);
+            return node.id != alloc->node_id() && !node.drain_strategy &&
+                   size_mb >= alloc->takes().memory_mb;
+        };
+        const bool has_no_home = alloc && snapshot.node(alloc->node_id())->drain_strategy &&
+                                 std::ranges::none_of(snapshot.nodes(), is_other_home);
+        const std::int64_t promised = std::max<std::int64_t>(
+            web_.task_groups[0].count - 1, stops_first || has_no_home ? 0 : 1
+        );
         const std::int64_t left = serving_processes(kWebJob, stopping);
         if (left < promised && left < serving_processes(kWebJob)) {
             violate(kWebJob, fmt::format("outage: {} serve after {} stops", left, stopping.alloc));

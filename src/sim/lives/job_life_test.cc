@@ -82,6 +82,12 @@ TEST(JobLife, EveryWaitEndsOrIsNamedOnFullNodes) {
     EXPECT_EQ(run_instances(910088, faults).violation, "");
     // A secret changes after a mistyped check has failed its deployment.
     EXPECT_EQ(run_instances(920083, faults).violation, "");
+    // A restart must not count on an instance that fails its changed check.
+    EXPECT_EQ(run_instances(1230048, faults).violation, "");
+    // A drain meets an instance whose health is being judged again.
+    EXPECT_EQ(run_disruptions(1230059, faults).violation, "");
+    // An allocation of a group without an update block fails during a deployment.
+    EXPECT_EQ(run_groups(1230033, faults).violation, "");
 }
 
 TEST(JobLife, ShortPartitionsStartOnlySpares) {
