@@ -205,6 +205,7 @@ void follow_registered_job(Doc registered, detect::DeployOptions& options) {
 
 /// Converting without such an input would silently change the job.
 std::string find_missing_input(
+    Api& api,
     const std::string& directory,
     const std::string& earlier,
     const detect::DeployOptions& options,
@@ -231,8 +232,14 @@ std::string find_missing_input(
         (has_failed || !project.unset.empty())) {
         return ".env";
     }
+    const StringMap stored = read_job_secrets(api, project.job).value_or(StringMap());
     const auto name = std::ranges::find_if(project.unset, [&](const std::string& one) {
-        return earlier.contains("." + one + ".Value");
+        // If a default gives the stored value, the variable was not set then either.
+        const auto& secrets = project.result.secrets;
+        const auto item = std::ranges::find(secrets, one, &compose::Secret::item);
+        const bool is_unchanged =
+            item != secrets.end() && stored.contains(one) && item->value == stored.at(one);
+        return earlier.contains("." + one + ".Value") && !is_unchanged;
     });
     return name == project.unset.end() ? "" : "the variable " + *name;
 }
@@ -339,7 +346,8 @@ Result<void> convert_compose_project(
             obstacle.substr(0, obstacle.rfind(';')) + ", so an update restarts all of them"
         );
     }
-    project.missing_input = find_missing_input(directory, earlier, options, project, !converted);
+    project.missing_input =
+        find_missing_input(api, directory, earlier, options, project, !converted);
     if (!project.missing_input.empty()) {
         return failure(
             "the last deployment used {}, which is missing here, and this token finds no stored "
@@ -399,17 +407,14 @@ void store_project_inputs(const Context& context, Api& api, const ComposeProject
     const auto json = [](const StringMap& map) {
         return write_json(Value::Map(map.begin(), map.end()), JsonStyle::Compact);
     };
-    const auto stored = update_variable(
-        api,
-        "nomad/jobs/" + project.job + kInputsVariable,
-        [&](const StringMap&, bool) {
+    const auto stored =
+        update_variable(api, "nomad/jobs/" + project.job + kInputsVariable, [&](const StringMap&) {
             return StringMap{
                 {"files", json(used.files)},
                 {"variables", json(used.variables)},
                 {"settings", used.accepted_settings}
             };
-        }
-    );
+        });
     if (!stored) {
         context.ui().warn(fmt::format(
             "A checkout that lacks the env files cannot deploy changes: {}", stored.error().message

@@ -165,6 +165,7 @@ public:
         }
         NL_TRY(const Value planned, as_deployed(draft));
         NL_TRY_VOID(check_hosts_are_free(api_, planned));
+        NL_TRY_VOID(check_service_names_are_free(api_, planned, before_));
         if (generated_) {
             NL_TRY_VOID(write_project(context_, directory_, *generated_));
         } else {
@@ -423,9 +424,7 @@ private:
                 );
             }
         }
-        return LocalValues{
-            std::move(items), project() != nullptr && project()->unset.empty(), std::move(declared)
-        };
+        return LocalValues{std::move(items), std::move(declared)};
     }
 
     /// Adds generated secrets and the compose project's values to the job's variable.

@@ -49,20 +49,16 @@ struct ImportReport {
     std::vector<std::string> kept;
 };
 
-/// `is_untouched` means that the items are known to be the values of an earlier import.
 ValueImport merge_values(
-    const StringMap& stored,
-    const LocalValues& local,
-    bool is_new_job,
-    bool is_untouched,
-    ImportReport& report
+    const StringMap& stored, const LocalValues& local, bool is_new_job, ImportReport& report
 ) {
     ValueImport out{.before = stored, .after = stored};
     StringMap record = read_import_record(stored);
     if (record.empty() && !is_new_job) {
-        // No task has received the unused ones so far.
+        // Earlier releases did not record which values they imported, and which a user set. No task
+        // has received the unused ones so far.
         for (const auto& [name, value] : stored) {
-            record[name] = is_untouched ? hash_of_value(value) : "";
+            record[name] = "";
         }
     }
     for (const std::string& name : local.declared) {
@@ -157,13 +153,11 @@ Result<ValueImport> import_values(
 ) {
     ValueImport out;
     ImportReport report;
-    const auto index =
-        update_variable(api, "nomad/jobs/" + job, [&](const StringMap& items, bool was_modified) {
-            report = {};
-            out =
-                merge_values(items, local, is_new_job, !was_modified && local.is_complete, report);
-            return out.after;
-        });
+    const auto index = update_variable(api, "nomad/jobs/" + job, [&](const StringMap& items) {
+        report = {};
+        out = merge_values(items, local, is_new_job, report);
+        return out.after;
+    });
     // A token that may only read the variable can deploy as long as no value changes.
     if (!index && (out.after.empty() || !report.stored.empty())) {
         return std::unexpected(index.error());
@@ -198,7 +192,7 @@ void undo_value_import(
     if (values.replaced.empty()) {
         return;
     }
-    const auto restore = [&](StringMap items, bool) {
+    const auto restore = [&](StringMap items) {
         std::set<std::string> names = values.replaced;
         names.insert(compose::kImportedItems);
         for (const std::string& name : names) {

@@ -24,8 +24,6 @@ struct ValueImport {
 
 struct LocalValues {
     StringMap items{};
-    /// False if the project refers to variables that are not set, so values may be incomplete.
-    bool is_complete{true};
     /// All items of the project, also those without a local value. Only their own services get
     /// them.
     std::set<std::string> declared{};

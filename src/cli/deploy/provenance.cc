@@ -175,6 +175,36 @@ Result<void> check_hosts_are_free(Api& api, Doc job) {
     return {};
 }
 
+Result<void> check_service_names_are_free(Api& api, Doc job, Doc registered) {
+    std::set<std::string> added;
+    for (const Doc service : services_of_job(job)) {
+        added.insert(service["Name"].text());
+    }
+    for (const Doc service : services_of_job(registered)) {
+        added.erase(service["Name"].text());
+    }
+    const std::string id = job["ID"].text();
+    for (const std::string& name : added) {
+        const Value instances = api.get({"service", name}).value_or(Value());
+        for (const Doc instance : Doc(instances).list()) {
+            // Within the job "shop", the name "api" means the service "shop-api".
+            const std::string other = instance["JobID"].text();
+            const bool is_one_jobs_short_name = name.starts_with(id + "-")
+                                                    ? name == other || name.starts_with(other + "-")
+                                                    : name == id && name.starts_with(other + "-");
+            if (other != id && is_one_jobs_short_name) {
+                return failure(
+                    "job {} already has a service called {}, so each job would get the other's "
+                    "calls: choose another name for this job or its service",
+                    other,
+                    name
+                );
+            }
+        }
+    }
+    return {};
+}
+
 std::vector<Doc> tasks_of_job(Doc job) {
     std::vector<Doc> out;
     for (const Doc group : job["TaskGroups"].list()) {

@@ -26,6 +26,8 @@ Result<void> check_same_project(
 );
 /// Fails if another job already publishes one of the host names and paths of `job`.
 Result<void> check_hosts_are_free(Api& api, Doc job);
+/// Fails if `job` adds a service whose name another job has too, because the jobs' names overlap.
+Result<void> check_service_names_are_free(Api& api, Doc job, Doc registered);
 
 /// Returns the checked-out commit, with "-dirty" if files have changed; empty outside of git.
 std::string current_commit(const Context& context, const std::string& directory);

@@ -36,13 +36,13 @@ Result<StringMap> read_job_secrets(Api& api, const std::string& job) {
 Result<std::int64_t> update_variable(
     Api& api,
     const std::string& path,
-    const std::function<StringMap(const StringMap& items, bool was_modified)>& change
+    const std::function<StringMap(const StringMap& items)>& change
 ) {
     for (int attempt = 0; attempt < kMergeTries; ++attempt) {
         NL_TRY(const Value before, read_variable_or_null(api, path));
         const std::int64_t index = Doc(before)["ModifyIndex"].integer();
         const StringMap items = job_variable_items(before);
-        const StringMap changed = change(items, index != Doc(before)["CreateIndex"].integer());
+        const StringMap changed = change(items);
         if (changed == items) {
             return index;
         }
@@ -71,7 +71,7 @@ Result<StringMap> add_job_secrets(
     const std::string path = "nomad/jobs/" + job;
     StringMap all;
     std::vector<std::string> added;
-    NL_TRY_VOID(update_variable(api, path, [&](const StringMap& stored, bool) {
+    NL_TRY_VOID(update_variable(api, path, [&](const StringMap& stored) {
         all = stored;
         added.clear();
         for (const auto& item : items) {

@@ -12,12 +12,11 @@ namespace nl::cli {
 /// Returns the items of nomad/jobs/JOB; empty if the variable does not exist.
 Result<StringMap> read_job_secrets(Api& api, const std::string& job);
 /// Replaces the items of the variable at `path` with what `change` makes of them, and repeats that
-/// after a concurrent write. `was_modified` is true if the variable was written more than once.
-/// Returns the variable's index.
+/// after a concurrent write. Returns the variable's index.
 Result<std::int64_t> update_variable(
     Api& api,
     const std::string& path,
-    const std::function<StringMap(const StringMap& items, bool was_modified)>& change
+    const std::function<StringMap(const StringMap& items)>& change
 );
 /// Adds the `items` that the variable lacks, prints their names, and returns all its items.
 Result<StringMap> add_job_secrets(

@@ -147,7 +147,10 @@ private:
     Result<void> take_from_caller(Node* environment, const Lookup& variables) {
         for (Node& one :
              environment == nullptr ? std::span<Node>{} : std::span(environment->items)) {
-            if (const auto value = variables(one.name); value && one.kind == Node::Kind::Null) {
+            if (one.kind != Node::Kind::Null) {
+                continue;
+            }
+            if (const auto value = variables(one.name)) {
                 one.kind = Node::Kind::Text;
                 one.text = *value;
                 record(one.name, value);

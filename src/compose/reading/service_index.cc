@@ -1,5 +1,6 @@
 #include "compose/reading/service_index.h"
 
+#include <algorithm>
 #include <span>
 
 namespace nl::compose {
@@ -71,8 +72,24 @@ const Node* ServiceIndex::owner_of(std::string_view address) const {
     return value_or_default(by_address_, address);
 }
 
-std::vector<std::string> ServiceIndex::aliases_of(std::string_view service) const {
-    return value_or_default(aliases_, service);
+std::vector<std::string> ServiceIndex::names_of(const Node& service) const {
+    std::vector<std::string> out;
+    const auto add = [&](const std::string& name) {
+        if (!name.empty() && std::ranges::find(out, name) == out.end()) {
+            out.push_back(name);
+        }
+    };
+    add(service.name);
+    add(service.text_at("container_name"));
+    for (const Node& network : items_at(service, "networks")) {
+        for (const Node& alias : items_at(network, "aliases")) {
+            add(alias.text);
+        }
+    }
+    // Aliases from other services' links ("db:database") and extra_hosts become visible to all
+    // containers.
+    std::ranges::for_each(value_or_default(aliases_, service.name), add);
+    return out;
 }
 
 }  // namespace nl::compose

@@ -32,8 +32,8 @@ public:
     const std::vector<Address>& addresses() const { return addresses_; }
     /// Returns the service that has this fixed address, or null.
     const Node* owner_of(std::string_view address) const;
-    /// Returns the names that `links` and `extra_hosts` give to the service.
-    std::vector<std::string> aliases_of(std::string_view service) const;
+    /// Returns the names by which other containers reach the service, its own first.
+    std::vector<std::string> names_of(const Node& service) const;
     /// Whether another service joins its IPC namespace.
     bool shares_ipc(std::string_view service) const { return ipc_shared_.contains(service); }
 

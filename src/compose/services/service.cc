@@ -8,6 +8,7 @@
 #include "compose/services/mounts.h"
 #include "compose/services/ports.h"
 #include "compose/services/resources.h"
+#include "compose/services/spread.h"
 #include "compose/value_parsers.h"
 #include "jobspec/capabilities.h"
 
@@ -283,22 +284,11 @@ private:
 
     /// Returns the additional names by which other containers reach this service.
     std::vector<std::string> aliases() const {
-        std::vector<std::string> out;
-        const auto add = [&](const std::string& name) {
-            const bool is_task = step_.replicas == 1 && name == service_.name;
-            if (!name.empty() && !is_task && std::ranges::find(out, name) == out.end()) {
-                out.push_back(name);
-            }
-        };
-        add(service_.name);
-        add(service_.text_at("container_name"));
-        const Node* networks = service_.find("networks");
-        for (const Node& network : networks == nullptr ? std::vector<Node>{} : networks->items) {
-            std::ranges::for_each(texts_of(network.find("aliases")), add);
+        std::vector<std::string> out = draft_.project.services.names_of(service_);
+        if (step_.replicas == 1) {
+            // It is the name of the task.
+            std::erase(out, service_.name);
         }
-        // Aliases from other services' links ("db:database") and extra_hosts become visible to all
-        // containers.
-        std::ranges::for_each(draft_.project.services.aliases_of(service_.name), add);
         return out;
     }
 
@@ -325,7 +315,15 @@ private:
                 hosts.push_back(fmt::format("{}:{}", name, address));
             }
         }
+        if (draft_.spread && !draft_.is_swarm && !step_.ends) {
+            // A server may listen on its own name, which otherwise resolves to a virtual address.
+            for (const std::string& name : private_names(draft_, service_)) {
+                hosts.push_back(name + ":${NOMAD_PRIVATE_IP}");
+            }
+        }
         config.set_list("extra_hosts", hosts);
+        // Unlike the text of a compose file, this is for the node to expand.
+        config.replace_in_lists({"extra_hosts"}, ":$$${NOMAD_PRIVATE_IP}", ":$${NOMAD_PRIVATE_IP}");
         // Other resolvers would not know the names of the private network.
         if (!draft_.spread) {
             add_resolvers(config);
@@ -527,9 +525,9 @@ private:
 
     /// Registers each of the service's names without a port, so that all ports pass through.
     Result<void> add_private_services(HclBody& task, HclBody& config) {
-        std::set<std::string> names{catalogue_name(service_.name)};
-        for (const std::string& alias : aliases()) {
-            names.insert(catalogue_name(alias));
+        std::set<std::string> names;
+        for (const std::string& name : private_names(draft_, service_)) {
+            names.insert(catalogue_name(name));
         }
         const auto add_name = [&](const std::string& name) -> HclBody& {
             HclBody& service = add_registration(task, name);

@@ -4,6 +4,16 @@
 
 namespace nl::compose {
 
+std::vector<std::string> private_names(const Draft& draft, const Node& service) {
+    std::vector<std::string> names = draft.project.services.names_of(service);
+    // Compose resolves the host name too, but Swarm does not.
+    const std::string hostname = draft.is_swarm ? "" : service.text_at("hostname");
+    if (!hostname.empty() && std::ranges::count(names, hostname) == 0) {
+        names.push_back(hostname);
+    }
+    return names;
+}
+
 Result<Step> separate_step(Draft& draft, const Step& step) {
     const Node& service = *step.service;
     const auto unsupported = [&](std::string_view setting) {
@@ -42,6 +52,15 @@ Result<Step> separate_step(Draft& draft, const Step& step) {
             return one.text.ends_with("host-gateway");
         })) {
         return unsupported("host-gateway");
+    }
+    // Within a job, the private network resolves a name as the DNS label PROJECT-NAME.
+    constexpr std::size_t kLabelBytesMax = 63;
+    for (const std::string& name : private_names(draft, service)) {
+        const bool fits_label =
+            !name.contains('.') && draft.project.name.size() + 1 + name.size() <= kLabelBytesMax;
+        if (!fits_label && !draft.is_swarm) {
+            return unsupported("the name " + name);
+        }
     }
     // Swarm restarts a service after any exit.
     const bool restarts = !step.ends && (draft.is_swarm || step.restarts);

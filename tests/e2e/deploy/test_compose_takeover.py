@@ -92,6 +92,18 @@ def test_local_changes_apply_and_overrides_survive(world, tmp_path):
     assert site.server.cli("job", "run-once", "-task", "seed", "mail", "wget", "-q", "-O", "-", "http://worker:8080/").stdout == "app 1"
 
 
+def test_services_keep_the_names_that_compose_gives_them(world, tmp_path):
+    site, host = world
+    listens = ["sh", "-c", "exec httpd -f -p $$(awk '$$2 == \"broker\" { print $$1; exit }' /etc/hosts):9092 -h /www"]
+    queue = {"image": "local/db:1", "hostname": "broker", "command": listens, "init": True}
+    host.deploy(project(tmp_path / "bus", web={"image": "local/app:1"}, queue=queue))
+    assert host.inside(containers(site, host, "bus")["web"], "wget -qO- queue:9092 broker:9092") == "dbdb"
+    refused = host.deploy(project(tmp_path / "bus-queue", app={"image": "local/app:1", "ports": ["8080"]}), code=1)
+    assert "job bus already has a service called bus-queue" in refused.stderr
+    host.deploy(project(tmp_path / "dotted", web={"image": "local/app:1"}, **{"db.local": {"image": "local/db:1"}}))
+    assert host.inside(containers(site, host, "dotted")["web"], "wget -qO- db.local:8080") == "db"
+
+
 def test_a_fixed_port_answers_on_the_main_address_and_says_so(world, tmp_path):
     _, host = world
     done = host.deploy(project(tmp_path / "proxied", api={"image": "local/app:1", "ports": ["3001:8080", "127.0.0.1:3002:8081"]}))
@@ -151,13 +163,18 @@ def test_a_value_that_breaks_a_service_is_taken_back(world, tmp_path):
 def test_a_project_of_the_last_release_keeps_its_layout_and_data(world, tmp_path):
     site, host = world
     web = {"image": "local/app:${TAG}", "ports": ["8080"], "volumes": ["./html:/html"]}
-    kept = write(project(tmp_path / "kept", web=web, db={"image": "local/db:1"}), {".env": "TAG=1\n", "html/page": "one"})
+    # Neither name is a variable that the checkout lacks.
+    web["environment"] = {"URL": "postgres://app:${TAG}@db/app", "PASSWORD": "${PASSWORD:-example}", "API_KEY": "${KEY}"}
+    site.server.cli("var", "put", "nomad/jobs/kept", "API_KEY=live", "URL=postgres://app:1@db/app", "PASSWORD=example")
+    kept = write(project(tmp_path / "kept", web=web, db={"image": "local/db:1"}), {".env": "TAG=1\nKEY=test\n", "html/page": "one"})
     host.run(OLD, "deploy", cwd=kept)
     host.inside(containers(site, host, "kept")["db"], "echo saved > /cache/row")
     clone = write(tmp_path / "clone", {name: (kept / name).read_text() for name in ("compose.yaml", "kept.nomad.hcl", "html/page")})
     assert "This checkout lacks .env" in host.deploy(clone).stderr
-    host.deploy(write(kept, {".env": "TAG=2\n", "html/page": "two"}))
+    assert "API_KEY keeps its stored value" in host.deploy(kept).stderr
+    host.deploy(write(kept, {".env": "TAG=2\nKEY=test\n", "html/page": "two"}))
     running = containers(site, host, "kept")
+    assert host.inside(running["web"], "echo $API_KEY $URL") == "live postgres://app:2@db/app\n"
     assert [group["Name"] for group in site.server.api("/v1/job/kept")["TaskGroups"]] == ["kept"]
     assert host.inside(running["db"], "cat /cache/row") == "saved\n" and host.inside(running["web"], "cat /www/index.html /html/page") == "app 2two"
     assert site.server.cli("job", "run-once", "-task", "web", "kept", "wget", "-qO-", "http://db:8080/").stdout == "db"

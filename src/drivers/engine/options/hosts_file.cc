@@ -32,8 +32,9 @@ Result<std::string> write_allocation_hosts(
             continue;
         }
         const std::string line = extra.substr(colon + 1) + " " + extra.substr(0, colon) + "\n";
-        if (!hosts.contains("\n" + line)) {
-            hosts += line;
+        if (!("\n" + hosts).contains("\n" + line)) {
+            // As in Docker, an entry for the host name comes before the allocation's address.
+            hosts.insert(extra.substr(0, colon) == network.hostname ? 0 : hosts.size(), line);
         }
     }
     if (hosts != before) {
