@@ -45,12 +45,17 @@ Result<bool> ArchiveTakeover::await_silence() {
 std::unexpected<Error> ArchiveTakeover::refusal() const {
     return failure(
         "the old database is still running: it archived WAL at {}. Repair its node's network or "
-        "switch it off, or use `volume restore -to NODE -force`, which stops it through the store",
-        session_.host.time(WallTime{old_.end_time})
+        "switch it off, or use `volume restore -to NODE -force`, which {}",
+        session_.host.time(WallTime{old_.end_time}),
+        can_fence() ? "stops it through the store"
+                    : "leaves it running, because the upgrade is not final"
     );
 }
 
 void ArchiveTakeover::write_fence() {
+    if (!can_fence()) {
+        return;
+    }
     const auto written = store_.write_fence(old_.id, {static_cast<std::int64_t>(position_)});
     is_fenced_ = is_fenced_ || written;
     if (!written) {
@@ -67,17 +72,17 @@ Result<void> ArchiveTakeover::begin() {
     if (!is_silent && !session_.permit.order.force) {
         return refusal();
     }
-    if (!is_silent) {
+    if (!is_silent && can_fence()) {
         session_.host.line("The old database is still running, so it is being stopped.");
         write_fence();
     }
-    for (int round = 0; !is_silent && round < kFencedRoundsMax; ++round) {
+    for (int round = 0; !is_silent && can_fence() && round < kFencedRoundsMax; ++round) {
         NL_TRY(is_silent, await_silence());
     }
     if (!is_silent) {
         session_.host.line(
-            "Warning: the old database has not stopped, so switch its machine off. `volume status` "
-            "will report what it commits."
+            "Warning: the old database has not stopped, so switch its machine off.{}",
+            can_fence() ? " `volume status` will report what it commits." : ""
         );
     }
     position_ = old_.segment(old_.last).position() +

@@ -14,6 +14,8 @@
 
 #include <atomic>
 #include <cerrno>
+#include <filesystem>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -149,6 +151,7 @@ public:
         }
         // The backup's last record has been flushed, so the current segment is the last one needed.
         NL_TRY_VOID(add_wal(true));
+        NL_TRY_VOID(add_links(volume));
         NL_TRY_VOID(add_other_files(volume));
         NL_TRY_VOID(tar_.end());
         return *start_;
@@ -214,6 +217,10 @@ private:
         const char* target = archive_entry_symlink(entry);
         file.symlink_target = target == nullptr ? "" : target;
         NL_TRY_VOID(tar_.add(file));
+        if (S_ISDIR(file.mode) || S_ISLNK(file.mode)) {
+            const std::string added = file.path.substr(0, file.path.find_last_not_of('/') + 1);
+            (S_ISDIR(file.mode) ? directories_ : links_).insert(added);
+        }
         std::string label;
         for (la_ssize_t count = 1; count != 0;) {
             count = archive_read_data(input_.get(), chunk_.data(), chunk_.size());
@@ -274,6 +281,34 @@ private:
         );
     }
 
+    /// pg_basebackup skips symlinks, such as one to a configuration file.
+    Result<void> add_links(const std::string& volume) {
+        NL_TRY(const io::UniqueFd root, drivers::open_tree_root(volume));
+        directories_.insert(data_.relative);
+        for (const std::string& path : directories_) {
+            // A directory may be a link itself, as pg_wal can be, or have been dropped since.
+            const auto directory = drivers::open_in_tree(root, path, O_RDONLY | O_DIRECTORY);
+            if (!directory) {
+                continue;
+            }
+            std::error_code error;
+            for (std::filesystem::directory_iterator
+                     at(drivers::descriptor_path(*directory), error),
+                 end;
+                 !error && at != end;
+                 at.increment(error)) {
+                const std::string link =
+                    (std::filesystem::path(path) / at->path().filename()).string();
+                std::error_code gone;
+                if (at->is_symlink(gone) && !directories_.contains(link) &&
+                    !links_.contains(link)) {
+                    NL_TRY_VOID(tar_.add_tree_entry(root, link));
+                }
+            }
+        }
+        return {};
+    }
+
     /// Adds the directories on the way to the data directory, and everything next to them.
     Result<void> add_other_files(const std::string& volume) {
         NL_TRY(const io::UniqueFd root, drivers::open_tree_root(volume));
@@ -306,6 +341,9 @@ private:
     std::optional<WalSegment> start_;
     std::uint64_t next_segment_{};
     Instant wal_due_;
+    /// What pg_basebackup has sent, as paths in the volume.
+    std::set<std::string> directories_;
+    std::set<std::string> links_;
 };
 
 }  // namespace

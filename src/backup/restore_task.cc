@@ -142,7 +142,7 @@ private:
                 latest = &one;
             }
         }
-        if (latest == nullptr || !store_ || !permit_.streams) {
+        if (latest == nullptr || !store_) {
             return std::nullopt;
         }
         return ArchiveTakeover(session_, *store_, *latest);
@@ -214,8 +214,7 @@ private:
                 "{} The volume is unchanged.", inconsistency_warning(plan_.snapshot.backup)
             );
         }
-        if (!data || order_.as_is || is_closed_ || !permit_.streams ||
-            data->files.has("standby.signal")) {
+        if (!data || order_.as_is || is_closed_ || data->files.has("standby.signal")) {
             return {};
         }
         unverified_ = reason_not_to_verify(into);
@@ -256,6 +255,9 @@ private:
     }
 
     std::string reason_not_to_verify(const std::string& into) const {
+        if (!permit_.streams) {
+            return "that needs `nomad-lite cluster upgrade -finalize`";
+        }
         if (permit_.helper_task.empty()) {
             return permit_.no_helper_reason.empty() ? "no job declares a database in the volume"
                                                     : permit_.no_helper_reason;

@@ -5,6 +5,7 @@
 #include "api/handling/sentinel_admission.h"
 #include "api/jobs/job_handlers.h"
 #include "api/status.h"
+#include "server/backups/backup_databases.h"
 #include "server/backups/backup_jobs.h"
 #include "state/commands/job.h"
 
@@ -133,6 +134,10 @@ Outcome register_unattended_backup_job(
     const Context& context
 ) {
     model::Job job = complete_backup_job(ns, id, order, context);
+    if (order.action == model::kArchiveWal &&
+        server::has_streamed_backups(context.state, order.node_id)) {
+        job.meta[kObeysFenceMeta] = "true";
+    }
     commands::JobRegister command;
     command.keep_versions = context.agent->job_tracked_versions;
     if (!job.periodic) {

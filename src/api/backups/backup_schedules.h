@@ -11,6 +11,9 @@
 
 namespace nl::api {
 
+/// Marks an archiver whose node had a program that reads fences when the archiver was created.
+inline constexpr const char* kObeysFenceMeta = "obeys_fence";
+
 /// Registers a backup job. `next` gets the ID of the job's evaluation, which is nil for a schedule,
 /// and the write's index.
 Outcome register_backup_job(

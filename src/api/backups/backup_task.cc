@@ -283,9 +283,13 @@ std::string application_password(const server::BackupVolume& volume, const Conte
                               : variable_items(context, volume.namespace_, "nomad/jobs/" + job->id);
     };
     // With an address of its own, the application may use another password or role.
-    return items_of(jobs.application).contains("DATABASE_URL")
-               ? ""
-               : items_of(jobs.database)["password"];
+    StringMap application = items_of(jobs.application);
+    if (application.contains("DATABASE_URL")) {
+        return "";
+    }
+    // The application logs in with its own copy, which a user may have changed alone.
+    const std::string& copy = application["POSTGRES_PASSWORD"];
+    return copy.empty() ? items_of(jobs.database)["password"] : copy;
 }
 
 Result<void> permit_volume(

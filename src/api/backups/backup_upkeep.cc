@@ -68,6 +68,15 @@ UpkeepJobs jobs_with_action(
     return out;
 }
 
+Outcome purge_archiver(const model::Job& job, const Context& context) {
+    commands::JobDeregister command;
+    command.namespace_ = job.namespace_;
+    command.job_id = job.id;
+    command.purge = true;
+    command.eval = new_eval(job, "job-deregister", context);
+    return propose(command, context, answer_index);
+}
+
 /// An archiver that was lost with its node would otherwise wait for that node forever.
 std::optional<Outcome> stop_stranded_archiver(
     const server::BackupVolume& volume, const Context& context
@@ -80,12 +89,7 @@ std::optional<Outcome> stop_stranded_archiver(
                                : std::nullopt;
         if (order && order->node_id == volume.node_id &&
             server::volume_users(context.state, volume).empty()) {
-            commands::JobDeregister command;
-            command.namespace_ = volume.namespace_;
-            command.job_id = row.job->id;
-            command.purge = true;
-            command.eval = new_eval(*row.job, "job-deregister", context);
-            return propose(command, context, answer_index);
+            return purge_archiver(*row.job, context);
         }
     }
     return std::nullopt;
@@ -114,6 +118,13 @@ public:
         record_ = std::move(*record);
         if (!scheduled_) {
             return set_default_schedule();
+        }
+        // An archiver outlives an upgrade, and one of an earlier release cannot be fenced.
+        if (const auto archiver =
+                jobs_with_action(volume_, model::kArchiveWal, context_).unfinished;
+            archiver != nullptr && !archiver->meta.contains(kObeysFenceMeta) &&
+            server::has_streamed_backups(context_.state, volume_.node_id)) {
+            return purge_archiver(*archiver, context_);
         }
         if (runs_postgres && needs_archiver()) {
             return start(model::kArchiveWal);

@@ -49,3 +49,10 @@ def test_a_dropped_database_comes_back_with_its_password_and_a_hole_is_repaired(
         assert status["RestorableTime"] == status["Backups"][0]["Time"]
         wait_status(agent, name, "the repair", lambda status: len(status["Backups"]) == 2 and not status["Problem"])
         assert "without errors" in shell(agent, f"nomad-lite volume backup -verify {name}")
+
+        # pg_basebackup skips symlinks.
+        (data_directory(agent, name) / "link").symlink_to("PG_VERSION")
+        shell(agent, f"nomad-lite volume backup {name}")
+        agent.cli("job", "stop", "-detach", database.id)
+        shell(agent, f"nomad-lite volume restore -replace {name}")
+        assert (data_directory(agent, name) / "link").readlink() == Path("PG_VERSION")
