@@ -30,7 +30,10 @@ case $1 in
 esac 2> /dev/null
 """
 BOOT = """set -e
-for place in etc usr/local var/lib run; do mount --bind {root}/$place /$place; done
+# tools/install_postgresql puts its programs there.
+programs=/usr/local/lib/nomad-lite-tests
+if [ -d $programs ]; then mount --bind -o ro --mkdir $programs {root}$programs; fi
+for place in etc usr/local var/lib run; do mount --rbind {root}/$place /$place; done
 hostname {name}
 {sshd}
 touch /run/up
