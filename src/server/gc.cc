@@ -168,7 +168,8 @@ public:
         : snapshot_(snapshot), wall_(wall), force_(force) {}
 
     Keep of(const model::Job& job) {
-        if (job.status != "dead" || (job.stop && job.parent_id.empty())) {
+        // A stopped batch job can still be resumed.
+        if (job.status != "dead" || (job.stop && job.parent_id.empty() && job.type != "batch")) {
             return {};
         }
         const auto parent =

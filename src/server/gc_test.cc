@@ -4,6 +4,7 @@
 
 #include "server/nodes/node_evals.h"
 #include "server/testing/cluster.h"
+#include "server/testing/operator.h"
 #include "state/commands/eval.h"
 #include "state/commands/job.h"
 
@@ -119,6 +120,19 @@ TEST(Gc, ARunIsKeptForItsAge) {
     EXPECT_EQ(children(cluster).size(), 1U);
     cluster.advance(hours(2));
     EXPECT_TRUE(children(cluster).empty());
+}
+
+TEST(Gc, AStoppedBatchJobIsRetainedForItsAge) {
+    Cluster cluster;
+    begin(cluster);
+    model::Job job = make_job("array", "batch", 2);
+    job.retain = model::Retain{.age = hours(72)};
+    cluster.run_job(job);
+    testing::Operator(cluster).stop("array");
+    cluster.advance(hours(71));
+    EXPECT_NE(cluster.snapshot().job("default", "array"), nullptr);
+    cluster.advance(hours(2));
+    EXPECT_EQ(cluster.snapshot().job("default", "array"), nullptr);
 }
 
 TEST(Gc, AnOperatorDoesNotCollectWhatIsToBeKept) {

@@ -1,11 +1,11 @@
 // Routes that write jobs.
 #include "api/handling/access.h"
 #include "api/handling/backlog.h"
-#include "api/handling/sentinel_admission.h"
 #include "api/handling/body.h"
 #include "api/handling/json_text.h"
 #include "api/handling/params.h"
 #include "api/handling/reading.h"
+#include "api/handling/sentinel_admission.h"
 #include "api/handling/writing.h"
 #include "api/jobs/disk_warnings.h"
 #include "api/jobs/job_batch.h"
@@ -281,7 +281,9 @@ Outcome register_with_volumes(
     return propose(
         command,
         context,
-        registration_responder(command.job->namespace_, command.job->id, eval_id, std::move(warnings)),
+        registration_responder(
+            command.job->namespace_, command.job->id, eval_id, std::move(warnings)
+        ),
         std::move(refused)
     );
 }
@@ -452,12 +454,11 @@ Outcome evaluate(const Request& request, const PathValues& path, const Context& 
     }
     commands::AllocDesiredTransition command;
     for (const state::AllocView alloc : context.state.allocs_of_job(job->namespace_, job->id)) {
-        const bool failed = state::has_failed_its_work(alloc) &&
-                            alloc.details().next_allocation.is_nil() && !alloc.server_terminal();
+        const bool failed = state::is_retryable(alloc) && alloc.details().next_allocation.is_nil();
         if (failed) {
             commands::TransitionItem item;
             item.alloc_id = alloc.id();
-            item.transition.force_reschedule = true;
+            item.transition = state::retry_transition(alloc);
             command.items.push_back(std::move(item));
         }
     }

@@ -137,6 +137,10 @@ void add_allocs(const Context& c, const Launch& launch, model::JobRun& run) {
         run.reason = failed ? model::failure_reason(tasks) : "";
         if (state::is_complete_by_timeout(*shown)) {
             run.reason = model::kOutOfTime;
+        } else if (state::is_killed_by_drain(*shown)) {
+            run.reason = "a drain stopped it";
+            // A script may exit with 0 when it is told to stop.
+            run.exit_code = run.exit_code.value_or(0) == 0 ? model::kExitStopped : run.exit_code;
         }
     }
     run.end_time = is_over ? run.end_time : 0;

@@ -235,10 +235,10 @@ bool reschedule_failed_allocs(
 ) {
     const std::size_t before = command.retries.items.size();
     for (const state::AllocView& alloc : state::deciding_attempts(state, child)) {
-        if (state::has_failed_its_work(alloc) && !alloc.server_terminal()) {
+        if (state::is_retryable(alloc)) {
             commands::TransitionItem& item = command.retries.items.emplace_back();
             item.alloc_id = alloc.id();
-            item.transition.force_reschedule = true;
+            item.transition = state::retry_transition(alloc);
         }
     }
     return command.retries.items.size() > before;

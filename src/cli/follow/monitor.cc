@@ -99,6 +99,7 @@ private:
             detail(fmt::format("Evaluation within deployment: \"{}\"", shown(deployment)));
         }
         deployment_ = deployment;
+        stops_job_ = evaluation["TriggeredBy"].text() == "job-deregister";
     }
 
     void show_allocations(Doc evaluation, Doc allocations) {
@@ -191,7 +192,9 @@ private:
         }
         if (!deployment_.empty()) {
             headline(fmt::format("Monitoring deployment \"{}\"", shown(deployment_)));
-            return monitor_deployment(context_, api_, deployment_, "    ");
+            const auto result = monitor_deployment(context_, api_, deployment_, "    ");
+            // Stopping a job cancels its deployment, which is no failure of the stop.
+            return result && stops_job_ && status_ == "complete" ? Result<int>(0) : result;
         }
         if (status_ == "failed") {
             return 1;
@@ -204,6 +207,7 @@ private:
     bool introduced_{false};
     std::string status_;
     std::string deployment_;
+    bool stops_job_{false};
     std::map<std::string, std::string> allocations_;
 };
 

@@ -1,9 +1,10 @@
 #include "cli/runs/job_result.h"
 
-#include "model/allocation/allocation.h"
 #include "cli/follow/failure.h"
 #include "cli/follow/monitor.h"
 #include "cli/output/tables.h"
+#include "model/allocation/allocation.h"
+#include "model/runs/run.h"
 
 #include <algorithm>
 #include <cstdio>
@@ -38,6 +39,13 @@ bool has_started(Doc task) {
     return !read_time(task["StartedAt"]).is_zero();
 }
 
+/// A script may exit with 0 when it is told to stop.
+bool was_interrupted(Doc alloc) {
+    const Doc requested = alloc["DesiredTransition"];
+    return alloc["DesiredStatus"].text() == "stop" && alloc["ClientStatus"].text() == "complete" &&
+           (requested["Migrate"].flag() || requested["MigrateDisablePlacement"].flag());
+}
+
 class Run {
 public:
     Run(Context& context, Api& api, std::string job)
@@ -54,7 +62,9 @@ public:
         }
         told_waiting_ = true;
         if (const Doc failed = Doc(*answer)["FailedTGAllocs"]; !failed.map().empty()) {
-            context_.ui().error("The job is waiting for placement.\n" + failed_groups(context_, failed, ""));
+            context_.ui().error(
+                "The job is waiting for placement.\n" + failed_groups(context_, failed, "")
+            );
             point_to_explanation(context_, job_);
         }
     }
@@ -70,7 +80,8 @@ public:
             if (const std::string next = alloc["FollowupEvalID"].text();
                 !next.empty() && rescheduled_.insert(id).second) {
                 context_.ui().error(fmt::format(
-                    "Allocation {} failed and will be replaced according to the job's reschedule block",
+                    "Allocation {} failed and will be replaced according to the job's reschedule "
+                    "block",
                     short_id(id, IdLength::Short)
                 ));
             }
@@ -219,6 +230,14 @@ Result<int> wait_for_result(
         if (alloc["ClientStatus"].text() != "complete" ||
             alloc["ClientDescription"].text() == model::kOutOfTime) {
             worst = std::max<std::int64_t>(worst, 1);
+        }
+        if (was_interrupted(alloc)) {
+            context.ui().error(fmt::format(
+                "Allocation {} was stopped before it finished: {}",
+                short_id(alloc["ID"].text(), IdLength::Short),
+                alloc["DesiredDescription"].text()
+            ));
+            worst = worst == 0 ? model::kExitStopped : worst;
         }
     }
     if (worst != 0) {

@@ -13,6 +13,8 @@ namespace {
 constexpr Duration kVariablePoll = milliseconds(250);
 /// If no node reports a changed template within this time, the change affects none.
 constexpr Duration kChangeNoticedWithin = seconds(5);
+/// A rollout in which no allocation has its turn for this long waits for missing instances.
+constexpr Duration kRolloutHeldAfter = seconds(10);
 constexpr Duration kChangeFollowedFor = minutes(30);
 
 /// Returns the groups that have a template with change_mode "rollout".
@@ -32,6 +34,19 @@ std::set<std::string> groups_with_rollouts(Doc job) {
     return job["Type"].text() == "service" && !job["Stop"].flag() ? out : std::set<std::string>();
 }
 
+/// Returns how long the job's templates may hold a change back.
+Duration longest_template_wait(Doc job) {
+    std::int64_t longest = 0;
+    for (const Doc group : job["TaskGroups"].list()) {
+        for (const Doc task : group["Tasks"].list()) {
+            for (const Doc file : task["Templates"].list()) {
+                longest = std::max(longest, file["Wait"]["Min"].integer());
+            }
+        }
+    }
+    return Duration{longest};
+}
+
 struct ChangeProgress {
     bool has_live{false};
     /// An allocation has yet to get the change, or to become healthy with it.
@@ -47,11 +62,18 @@ struct ChangeProgress {
     /// An allocation that failed with the change, if no replacement's result says so.
     std::string crashed_alloc;
     bool awaits_result{false};
+    /// An allocation is applying the change, or is being judged with it.
+    bool is_moving{false};
+    /// An instance failed before the change, and nothing will start it again.
+    bool has_dead_instance{false};
 };
 
 /// Notes an allocation that has stopped or failed since the change.
 void note_ended(ChangeProgress& progress, Doc alloc, std::int64_t index) {
     const Doc replacement = alloc["Replacement"];
+    progress.has_dead_instance |=
+        alloc["ClientStatus"].text() == "failed" && alloc["DesiredStatus"].text() == "run" &&
+        alloc["NextAllocation"].text().empty() && alloc["FollowupEvalID"].text().empty();
     if (replacement["Owner"].text() == "template" && replacement["CreateIndex"].integer() > index) {
         const bool stopped_first = replacement["Order"].text() == "stop-first";
         progress.has_stopped_first = progress.has_stopped_first || stopped_first;
@@ -100,6 +122,7 @@ void note_progress(ChangeProgress& progress, Doc alloc, std::int64_t index) {
                (!is_judged &&
                 (!rollout["Taken"].is_null() || alloc["CreateIndex"].integer() > index))) {
         progress.is_open = true;
+        progress.is_moving |= !waits || rollout["Turn"].text() == rollout["Waiting"].text();
     }
 }
 
@@ -166,6 +189,9 @@ Result<int> follow_variable_change(
     const std::set<std::string> groups = job ? groups_with_rollouts(*job) : std::set<std::string>();
     bool has_begun = false;
     bool has_warned = false;
+    const Duration noticed_within =
+        kChangeNoticedWithin + (job ? longest_template_wait(*job) : Duration{});
+    Duration held;
     for (Duration waited; !groups.empty() && waited < kChangeFollowedFor;
          waited = waited + kVariablePoll) {
         const auto allocs = api.get({"job", id, "allocations"});
@@ -183,12 +209,37 @@ Result<int> follow_variable_change(
             context.ui().warn("No node has room for a successor, so the old allocation stops first."
             );
         }
+        const bool is_held = allocs && is_open && !progress.is_moving && !progress.awaits_result;
+        held = is_held ? held + kVariablePoll : Duration{};
+        if (held >= kRolloutHeldAfter && progress.has_dead_instance) {
+            return failure(
+                "The variable is stored, but job \"{0}\" cannot roll it out while an instance is "
+                "down. "
+                "Start that with: {1} job eval -force-reschedule {0}",
+                id,
+                context.program()
+            );
+        }
+        if (held == kRolloutHeldAfter) {
+            context.ui().warn(fmt::format(
+                "The rollout waits for a deployment, or for unavailable instances. To see which: "
+                "{} job status {}",
+                context.program(),
+                id
+            ));
+        }
         if (is_open && !std::exchange(has_begun, true)) {
             context.ui().error(fmt::format("Starting job \"{}\" with the new value...", id));
         } else if (!is_open && has_begun && progress.has_live) {
             context.ui().error(fmt::format("Job \"{}\" is healthy with the new value.", id));
             return 0;
-        } else if (!has_begun && (!progress.has_live || waited >= kChangeNoticedWithin)) {
+        } else if (!has_begun && !progress.has_live) {
+            return 0;
+        } else if (!has_begun && waited >= noticed_within) {
+            context.ui().error(fmt::format(
+                "No allocation of job \"{}\" has reported a changed file, so none has restarted.",
+                id
+            ));
             return 0;
         }
         context.env().sleep(kVariablePoll);

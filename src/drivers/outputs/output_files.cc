@@ -17,6 +17,7 @@
 #include <cstring>
 #include <filesystem>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -33,7 +34,18 @@ bool is_log(std::string_view pattern) {
     return pattern == "stdout" || pattern == "stderr";
 }
 
-/// Adds the regular files under base/below, skipping symlinks.
+/// Returns the path below `root` of the regular file that the link leads to, if there is one.
+std::optional<std::string> target_of_link(const fs::path& link, const fs::path& root) {
+    std::error_code error;
+    const std::string inside = fs::canonical(root, error).string() + "/";
+    const std::string target = error ? "" : fs::canonical(link, error).string();
+    if (!target.starts_with(inside) || !fs::is_regular_file(target, error)) {
+        return std::nullopt;
+    }
+    return target.substr(inside.size());
+}
+
+/// Adds the regular files under base/below, and the symlinks that lead to one of them.
 Result<void> add_tree(
     const std::string& base,
     const std::string& below,
@@ -54,11 +66,14 @@ Result<void> add_tree(
             at.disable_recursion_pending();
             continue;
         }
-        if (!fs::is_regular_file(at->symlink_status(gone))) {
+        const auto target = at->is_symlink(gone) ? target_of_link(at->path(), root) : std::nullopt;
+        if (!target && !fs::is_regular_file(at->symlink_status(gone))) {
             continue;
         }
         to.push_back(
-            {.name = shown + relative.substr(below.size()), .base = base, .relative = relative}
+            {.name = shown + relative.substr(below.size()),
+             .base = base,
+             .relative = target ? below + "/" + *target : relative}
         );
         if (to.size() > kOutputFilesMax * 10) {
             break;

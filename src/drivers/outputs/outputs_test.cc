@@ -101,6 +101,19 @@ TEST(Outputs, KeepsWhatThePatternsNameAndNoSecret) {
     EXPECT_EQ(rig.stored(), (std::vector<std::string>{"a.csv", "stdout", "summary.json", "w"}));
 }
 
+TEST(Outputs, KeepsTheTargetOfALinkOnlyIfItIsInTheSameDirectoryTree) {
+    OutputsRig rig;
+    fs::create_symlink("w", rig.directory + "/t/local/model/best");
+    fs::create_symlink("../../secrets/key", rig.directory + "/t/local/model/stolen");
+    fs::create_symlink("missing", rig.directory + "/t/local/model/dangling");
+    const auto kept = rig.keep(rig.order(1));
+    ASSERT_TRUE(kept) << kept.error().message;
+    EXPECT_EQ(*kept, "4 files stored, 22 bytes");
+    EXPECT_EQ(
+        rig.stored(), (std::vector<std::string>{"a.csv", "best", "stdout", "summary.json", "w"})
+    );
+}
+
 TEST(Outputs, AnOutputThatWasNotWrittenIsTheStepsOwnMistake) {
     OutputsRig rig;
     model::OutputOrder order = rig.order(1);

@@ -8,8 +8,8 @@
 #include "sched/reconcile/group_capacity.h"
 #include "state/queries/attempts.h"
 #include "state/queries/instances.h"
-#include "state/queries/replacements.h"
 #include "state/queries/items.h"
+#include "state/queries/replacements.h"
 
 #include <algorithm>
 #include <map>
@@ -56,16 +56,6 @@ bool is_unproven(const state::Snapshot& snapshot, const state::AllocView& alloc,
            !is_available_alloc(snapshot, alloc, alloc.group(), now);
 }
 
-/// Returns true for started batch work that must not be repeated after a drain has stopped it.
-/// Workflows and gangs have their own rules for attempts.
-bool runs_at_most_once(const state::AllocView& alloc) {
-    const model::Job& job = alloc.job();
-    const auto& policy = alloc.group().reschedule_policy;
-    const bool has_no_attempts = policy && !policy->unlimited && policy->attempts == 0;
-    return job.type == "batch" && has_no_attempts && !job.gang && state::has_started(alloc) &&
-           alloc.details().next_allocation.is_nil() && !model::is_workflow(job);
-}
-
 void fill(
     ExistingAlloc& a, const state::Snapshot& snapshot, const state::AllocView& view, WallTime now
 ) {
@@ -96,8 +86,9 @@ void fill(
     a.stops_at_once = move.kind == state::MoveKind::Immediate;
     a.move_owner = move.owner;
     a.reschedule = wish.force_reschedule.value_or(false);
-    // As in Nomad, a timeout is final, unless an operator retries it.
-    if (a.reschedule && !a.migrate && state::is_complete_by_timeout(view)) {
+    // As in Nomad, a timeout is final, unless an operator retries it. A gang fails with it.
+    const bool is_retried = a.reschedule && !a.migrate;
+    if ((is_retried || view.job().gang) && state::is_complete_by_timeout(view)) {
         a.client = model::AllocClientStatus::Failed;
         a.has_done_its_work = false;
     }
@@ -106,7 +97,7 @@ void fill(
     a.may_reschedule =
         wish.reschedule.value_or(false) && (view.client_terminal() || a.stops_at_once);
     a.no_replacement = wish.migrate_disable_placement.value_or(false) ||
-                       (a.migrate && a.reschedule && runs_at_most_once(view));
+                       (a.migrate && a.reschedule && state::runs_at_most_once(view));
     // Nothing relies on a canary, so it is replaced at once.
     if (details.replacement && details.replacement->pending && !a.canary &&
         (a.migrate || !details.replacement->successor.is_nil())) {

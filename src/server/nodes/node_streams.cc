@@ -1,6 +1,7 @@
 #include "server/nodes/node_streams.h"
 
 #include "base/check.h"
+#include "model/node_problems.h"
 #include "server/network/controller.h"
 #include "server/nodes/node_evals.h"
 #include "server/nodes/node_probes.h"
@@ -13,7 +14,6 @@
 #include <iterator>
 #include <set>
 #include <tuple>
-#include "model/node_problems.h"
 
 namespace nl::server {
 namespace {
@@ -99,11 +99,10 @@ constexpr std::size_t kHeartbeatsProvingClone = 2;
 
 /// Returns true if the node has no work or data that could end up on two machines.
 bool is_empty_node(const state::Snapshot& snapshot, const model::Node* node) {
-    return node == nullptr ||
-           (snapshot.allocs_of_node(node->id).empty() &&
-            std::ranges::all_of(node->host_volumes, [](const auto& entry) {
-                return entry.second.id.empty();
-            }));
+    return node == nullptr || (snapshot.allocs_of_node(node->id).empty() &&
+                               std::ranges::all_of(node->host_volumes, [](const auto& entry) {
+                                   return entry.second.id.empty();
+                               }));
 }
 
 ErrorCode code_of(std::uint64_t wire) {
@@ -158,7 +157,11 @@ void NodeStreams::frame(SessionId id, protocol::NodeToServer frame, const Now& a
         return;
     }
     if (found->second.stage == Stage::New) {
-        refuse(id, {ErrorCode::FailedPrecondition, "protocol error: a node session must start with a hello message"});
+        refuse(
+            id,
+            {ErrorCode::FailedPrecondition,
+             "protocol error: a node session must start with a hello message"}
+        );
     } else if (frame.heartbeat) {
         heartbeat(id, *frame.heartbeat, at);
     } else if (frame.statuses) {
@@ -188,7 +191,11 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
         return;
     }
     if (node.id.is_nil() || (!session.node.is_nil() && session.node != node.id)) {
-        refuse(id, {ErrorCode::InvalidArgument, "protocol error: the node ID is missing or changed during the session"});
+        refuse(
+            id,
+            {ErrorCode::InvalidArgument,
+             "protocol error: the node ID is missing or changed during the session"}
+        );
         return;
     }
     // Before anything is done about the node's other session: whoever does not know the secret must
@@ -204,7 +211,8 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
     }
     if (const auto other = by_node_.find(node.id); other != by_node_.end() && other->second != id) {
         // Another process is either a clone, or a restart after a crash of the machine. In the
-        // second case the old session ends within seconds, so only an empty node is spared the wait.
+        // second case the old session ends within seconds, so only an empty node is spared the
+        // wait.
         Session& holder = sessions_.at(other->second);
         session.displaced = holder.displaced;
         if (hello.process_id != 0 && holder.process_id != 0 &&
@@ -279,7 +287,9 @@ void NodeStreams::refuse_clone(
     const auto rival = holder.rivals.try_emplace(process_id).first;
     // This error makes the agent stop its tasks, which on one host could be the holder's.
     const model::Node* known = at.snapshot.node(clone.id);
-    const auto host = [](const std::string& address) { return address.substr(0, address.rfind(':')); };
+    const auto host = [](const std::string& address) {
+        return address.substr(0, address.rfind(':'));
+    };
     if (rival->second >= kHeartbeatsProvingClone && known != nullptr &&
         host(known->http_addr) != host(clone.http_addr)) {
         refuse(
@@ -293,7 +303,8 @@ void NodeStreams::refuse_clone(
         id,
         {ErrorCode::FailedPrecondition,
          fmt::format(
-             "another agent is connected with node ID {}; if this data directory was copied from another machine, stop this agent and remove its client "
+             "another agent is connected with node ID {}; if this data directory was copied from "
+             "another machine, stop this agent and remove its client "
              "subdirectory",
              clone.id
          )}
@@ -506,11 +517,12 @@ std::vector<model::Evaluation> NodeStreams::report_evals(
         const bool failed = report.client_status == model::AllocClientStatus::Failed;
         const bool returned = alloc->client_status() == model::AllocClientStatus::Unknown;
         // A service does not end by itself, however well its tasks did.
-        // The end of a gang's leader ends the other members.
-        const bool leads_gang =
-            alloc->job().gang && std::ranges::any_of(alloc->group().tasks, &model::Task::leader);
+        // The end of a gang's leader ends the other members, and so does a timeout.
+        const bool ends_gang =
+            alloc->job().gang && (std::ranges::any_of(alloc->group().tasks, &model::Task::leader) ||
+                                  alloc->group().max_run_duration);
         const bool ended = report.client_status == model::AllocClientStatus::Complete &&
-                           (alloc->job().type == "service" || leads_gang);
+                           (alloc->job().type == "service" || ends_gang);
         if (!failed && !returned && !ended) {
             continue;
         }

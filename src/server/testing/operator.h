@@ -8,6 +8,7 @@
 #include "server/updates/rollback.h"
 #include "state/commands/alloc.h"
 #include "state/commands/deployment.h"
+#include "state/queries/items.h"
 
 #include <memory>
 #include <string>
@@ -76,9 +77,8 @@ public:
         const state::Snapshot snapshot = cluster_.snapshot();
         state::commands::AllocDesiredTransition command;
         for (const state::AllocView alloc : snapshot.allocs_of_job("default", id)) {
-            if (alloc.client_status() == model::AllocClientStatus::Failed &&
-                !alloc.server_terminal() && alloc.details().next_allocation.is_nil()) {
-                command.items.push_back({alloc.id(), {.force_reschedule = true}});
+            if (state::is_retryable(alloc) && alloc.details().next_allocation.is_nil()) {
+                command.items.push_back({alloc.id(), state::retry_transition(alloc)});
             }
         }
         command.evals = {evaluation(id)};

@@ -336,6 +336,20 @@ Evidence failure_of(const state::Snapshot& state, const AllocView& alloc) {
         out.hint = hint_for_failure(FailureCause::RunDuration, out);
         return out;
     }
+    if (state::is_killed_by_drain(alloc)) {
+        return {
+            .what = fmt::format(
+                "the drain of node \"{}\" stopped it, and reschedule allows no attempts",
+                alloc.node_name()
+            ),
+            .hint =
+                {"drained",
+                 "Give drains a longer deadline, or allow the group to reschedule.",
+                 "alloc"},
+            .since = WallTime{alloc.modify_time()},
+            .alloc = alloc.id()
+        };
+    }
     const Map<TaskState> tasks = alloc.task_states();
     // Prefer the task that failed over the siblings that were stopped with it.
     const auto blame = [](const auto& entry) {

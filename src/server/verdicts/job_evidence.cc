@@ -115,7 +115,10 @@ private:
         if (alloc.client_terminal()) {
             ended_ = std::max(ended_, WallTime{alloc.modify_time()});
             const bool is_replaced = !alloc.details().next_allocation.is_nil();
-            if (status == AllocClientStatus::Complete && !state::is_complete_by_timeout(alloc)) {
+            if (status == AllocClientStatus::Complete && !state::has_failed_its_work(alloc)) {
+                const auto& requested = alloc.details().desired_transition;
+                has_vacancy_ |=
+                    is_this_version && requested.migrate_disable_placement.value_or(false);
                 // A service's allocation is also complete when its node has stopped it.
                 const bool may_finish = model::runs_to_completion(alloc.job(), alloc.group()) ||
                                         model::runs_until_success(alloc.group());
@@ -577,7 +580,7 @@ private:
                 seen_.run.what = "an allocation failed, and its node reported no reason";
             }
         } else if (newest_) {
-            seen_.states.run = ended_well ? Run::Succeeded : Run::Stopped;
+            seen_.states.run = ended_well && !has_vacancy_ ? Run::Succeeded : Run::Stopped;
         } else {
             inspect_run_without_allocs();
         }
@@ -602,6 +605,8 @@ private:
     std::optional<AllocView> newest_;
     std::int64_t older_live_ = 0;
     std::int64_t done_ = 0;
+    /// An operator has stopped an allocation without a replacement.
+    bool has_vacancy_ = false;
     /// Allocations whose tasks are in the worst state.
     std::int64_t alike_ = 0;
     /// When the last allocation terminated.

@@ -2,6 +2,7 @@
 #include "server/testing/operator.h"
 #include "server/verdicts/verdicts.h"
 #include "state/queries/attempts.h"
+#include "state/queries/items.h"
 
 #include <gtest/gtest.h>
 
@@ -44,6 +45,24 @@ TEST_F(RunOutcome, ALostItemThatHadToWaitForRoomDoesNotFailTheJob) {
     const state::Snapshot snapshot = cluster.snapshot();
     EXPECT_EQ(snapshot.allocs().count(), 3U);
     EXPECT_EQ(state::deciding_attempts(snapshot, *snapshot.job("default", "work")).size(), 2U);
+}
+
+TEST_F(RunOutcome, AnItemThatADrainKillsForGoodFailsTheJobUntilItIsRetried) {
+    model::Job job = sched::testing::make_job("work", "batch", 2);
+    job.task_groups[0].reschedule_policy = model::ReschedulePolicy{};
+    cluster.run_job(job);
+    cluster.advance(seconds(5));
+    testing::Operator admin(cluster);
+    const Uuid killed = cluster.live("work").at(0);
+    admin.drain(cluster.snapshot().alloc(killed)->node_id(), seconds(1));
+    cluster.advance(seconds(30));
+    complete_one();
+    EXPECT_EQ(status_of_first_version(true), "failed");
+    ASSERT_TRUE(state::is_retryable(*cluster.snapshot().alloc(killed)));
+    admin.force_reschedule("work");
+    cluster.advance(seconds(5));
+    complete_one();
+    EXPECT_EQ(status_of_first_version(true), "complete");
 }
 
 TEST_F(RunOutcome, AJobThatIsStoppedBeforeItRanIsNotComplete) {

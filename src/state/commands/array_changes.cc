@@ -73,8 +73,7 @@ bool has_items_to_resume(
         return run->steps == 1 && run->state != model::RunState::Succeeded;
     }
     return std::ranges::any_of(allocs, [&](const AllocView& alloc) {
-        return version_of_job(alloc.job()) == version_of_job(job) && !alloc.server_terminal() &&
-               has_failed_its_work(alloc);
+        return version_of_job(alloc.job()) == version_of_job(job) && is_retryable(alloc);
     });
 }
 

@@ -60,7 +60,7 @@ PlainWork plain_work(const Snapshot& snapshot, const model::Job& job) {
     PlainWork out{DependencyJobState::Succeeded};
     for (const AllocView& alloc : deciding_attempts(snapshot, job)) {
         out.changed = std::max(out.changed, alloc.modify_index());
-        if (alloc.client_status() != AllocClientStatus::Complete || is_complete_by_timeout(alloc)) {
+        if (alloc.client_status() != AllocClientStatus::Complete || has_failed_its_work(alloc)) {
             out.is = DependencyJobState::Failed;
         } else if (alloc.server_terminal() && out.is != DependencyJobState::Failed) {
             out.is = DependencyJobState::Stopped;

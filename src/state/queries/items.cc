@@ -6,6 +6,7 @@
 #include "model/allocation/task_event_words.h"
 #include "model/runs/steps.h"
 #include "state/queries/attempts.h"
+#include "state/queries/instances.h"
 #include "state/tables.h"
 
 #include <fmt/format.h>
@@ -207,9 +208,40 @@ bool is_complete_by_timeout(const AllocView& alloc) {
            alloc.client_description() == model::kOutOfTime;
 }
 
+bool runs_at_most_once(const AllocView& alloc) {
+    const model::Job& job = alloc.job();
+    const auto& policy = alloc.group().reschedule_policy;
+    const bool has_no_attempts = policy && !policy->unlimited && policy->attempts == 0;
+    return job.type == "batch" && has_no_attempts && !job.gang && has_started(alloc) &&
+           alloc.details().next_allocation.is_nil() && !model::is_workflow(job);
+}
+
+bool is_killed_by_drain(const AllocView& alloc) {
+    if (!alloc.server_terminal() || alloc.client_status() != model::AllocClientStatus::Complete) {
+        return false;
+    }
+    const model::DesiredTransition& requested = alloc.details().desired_transition;
+    return requested.migrate.value_or(false) && requested.force_reschedule.value_or(false) &&
+           runs_at_most_once(alloc);
+}
+
 bool has_failed_its_work(const AllocView& alloc) {
     return alloc.client_status() == model::AllocClientStatus::Failed ||
-           is_complete_by_timeout(alloc);
+           is_complete_by_timeout(alloc) || is_killed_by_drain(alloc);
+}
+
+bool is_retryable(const AllocView& alloc) {
+    return alloc.server_terminal() ? is_killed_by_drain(alloc) : has_failed_its_work(alloc);
+}
+
+model::DesiredTransition retry_transition(const AllocView& alloc) {
+    model::DesiredTransition out;
+    out.force_reschedule = true;
+    if (is_killed_by_drain(alloc)) {
+        // Without the drain's request, the instance is simply missing.
+        out.migrate = false;
+    }
+    return out;
 }
 
 ItemRecord record_of_attempt(const AllocView& alloc, WallTime now) {

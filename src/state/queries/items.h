@@ -25,8 +25,18 @@ std::string_view outcome_name(model::ItemOutcome outcome);
 /// Returns true if the allocation was ended by its group's time limit and, as in Nomad, is
 /// nevertheless complete.
 bool is_complete_by_timeout(const AllocView& alloc);
-/// Returns true if the allocation has failed, or is complete only because of its time limit.
+/// Returns true for started batch work that must not be repeated after a drain has stopped it.
+/// Workflows and gangs have their own rules for attempts.
+bool runs_at_most_once(const AllocView& alloc);
+/// Returns true if a drain's deadline has killed such work.
+bool is_killed_by_drain(const AllocView& alloc);
+/// Returns true if the allocation has failed, or is complete only because of its time limit or a
+/// drain that it will not recover from.
 bool has_failed_its_work(const AllocView& alloc);
+/// Returns true for failed work that only an operator's retry runs again.
+bool is_retryable(const AllocView& alloc);
+/// Returns the request that runs retryable work again.
+model::DesiredTransition retry_transition(const AllocView& alloc);
 
 /// Returns a record of the allocation, which has ended by `now`, without its group and input.
 model::ItemRecord record_of_attempt(const AllocView& alloc, WallTime now);

@@ -50,6 +50,32 @@ def test_a_bad_secret_and_a_restart_end_with_the_way_back():
         agent.api().wait_allocs("web", running)
 
 
+def test_a_corrected_secret_does_not_wait_for_an_instance_that_stays_down():
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        agent.cli("var", "put", "nomad/jobs/web", "WORD=good")
+        template = {"EmbeddedTmpl": 'WORD={{ with nomadVar "nomad/jobs/web" }}{{ .WORD }}{{ end }}', "DestPath": "secrets/env",
+                    "Envvars": True, "ChangeMode": "rollout", "Wait": {"Min": 6 * S, "Max": 12 * S}}
+        never = {"Attempts": 0, "Unlimited": False}
+        deploy(agent.api(), service("web", 32, {"Templates": [template]}, Count=2, Update={"MinHealthyTime": S}, ReschedulePolicy=never))
+        assert agent.cli("var", "set", "nomad/jobs/web", "WORD=bad", check=False).returncode == 1, "it outlasts the template's wait"
+        held = agent.cli("var", "set", "nomad/jobs/web", "WORD=better", check=False)
+        assert held.returncode == 1 and "while an instance is down" in held.stderr
+        agent.cli("job", "eval", "-detach", "-force-reschedule", "web")
+        agent.api().wait_allocs("web", lambda allocs: len(running(allocs)) == 2)
+
+
+def test_a_gang_fails_when_a_group_exceeds_its_time_limit():
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        groups = [service("train", 32, Name=name, Migrate=None, Update=None, ReschedulePolicy={"Attempts": 0, "Unlimited": False})["TaskGroups"][0]
+                  for name in ("server", "worker")]
+        groups[1]["MaxRunDuration"] = 2 * S
+        agent.api().put("/v1/jobs", {"Job": {"ID": "train", "Type": "batch", "Gang": True, "TaskGroups": groups}})
+        agent.api().wait("the gang to end", "/v1/job/train", lambda job: job["Status"] == "dead")
+        assert "max_run_duration of 2s exceeded" in agent.cli("job", "status", "-verdict", "train", check=False).stdout
+
+
 def test_a_drain_names_what_it_waits_for(two_nodes):
     deploy(two_nodes.api(), service("other"))
     alloc = deploy(two_nodes.api(), service("web"))
