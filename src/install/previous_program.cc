@@ -44,7 +44,10 @@ bool is_other_program_installed(const Machine& machine) {
 }
 
 bool has_unconfirmed_program(const Machine& machine) {
-    return machine.has(kProgramSetAside);
+    // An upgrade that failed before it replaced the program has left only a copy of that.
+    return machine.has(kProgramSetAside) &&
+           io::read_file(machine.at(kProgramSetAside), kKeptProgramBytesMax).value_or("") !=
+               io::read_file(machine.at(kLocalProgram), kKeptProgramBytesMax).value_or("");
 }
 
 Result<void> set_program_aside(const Machine& machine) {

@@ -61,7 +61,8 @@ def test_one_machine_is_upgraded_and_rolled_back_without_a_failed_call():
         said = a.run(broken, "cluster", "upgrade", code=1)
         assert "invalid" in said, said
         assert "which is running again" in said and "stopped at a" in said and a.runs(newer)
-        # The failed attempt has not replaced the previous program.
+        # The failed attempt has not replaced the previous program. Nor does one that ends on a full disk, and leaves this link.
+        a.run("ln", "/usr/local/bin/nomad-lite", "/usr/local/lib/nomad-lite/replaced")
         a.cli("cluster", "upgrade", "-rollback")
         assert a.runs(BINARY) and "no machine runs this" in a.run(newer, "cluster", "upgrade", "-rollback", code=1)
         assert calls.failures() == failed and calls.lines().count("started") == 2
