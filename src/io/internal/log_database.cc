@@ -4,7 +4,10 @@
 #include "io/files.h"
 #include "io/internal/log_layout.h"
 
+#include <rocksdb/env.h>
+
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 namespace nl::io {
@@ -347,6 +350,29 @@ Result<std::unique_ptr<LogDatabase>> LogDatabase::open_unchecked(
     return std::unique_ptr<LogDatabase>(new LogDatabase(std::unique_ptr<rocksdb::DB>(raw)));
 }
 
+/// Opening writes files, and RocksDB aborts if the disk is full. After a crash, its logs still have
+/// the space that was preallocated for them, which a clean close would have released.
+static void release_preallocated_space(
+    const std::string& directory, const std::vector<std::string>& names
+) {
+    constexpr std::uintmax_t kAmpleBytes = 256U << 20;
+    std::error_code error;
+    rocksdb::FileLock* lock = nullptr;
+    // Without the lock, another agent could be appending to these files.
+    if (std::filesystem::space(directory, error).available >= kAmpleBytes ||
+        !rocksdb::Env::Default()->LockFile(directory + "/LOCK", &lock).ok()) {
+        return;
+    }
+    for (const std::string& name : names) {
+        const std::string path = directory + "/" + name;
+        const std::uintmax_t size = std::filesystem::file_size(path, error);
+        if (!error && (name.ends_with(".log") || name.starts_with("MANIFEST-"))) {
+            std::filesystem::resize_file(path, size, error);
+        }
+    }
+    rocksdb::Env::Default()->UnlockFile(lock).PermitUncheckedError();
+}
+
 Result<std::unique_ptr<LogDatabase>> LogDatabase::open(
     const std::string& directory, env::Recovered& recovered, rocksdb::Env* env
 ) {
@@ -361,6 +387,7 @@ Result<std::unique_ptr<LogDatabase>> LogDatabase::open(
     if (!exists(directory + "/CURRENT") && std::ranges::any_of(names, has_content)) {
         return vote_lost(directory, "its CURRENT file is missing");
     }
+    release_preallocated_space(directory, names);
     auto opened = open_unchecked(directory, env);
     if (!opened && opened.error().code == ErrorCode::Corruption) {
         return salvage(directory, opened.error(), End::MayBeTorn, recovered, env);

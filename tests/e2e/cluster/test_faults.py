@@ -410,6 +410,12 @@ def test_a_full_disk_refuses_writes_and_recovers():
             leader.start()
             cluster.leader()
             assert cluster.ask(leader, "/v1/namespace/c")
+            # It also starts after a crash on a disk without a free byte.
+            assert put(cluster, leader, "d", "4") == 200
+            leader.kill()
+            subprocess.run(["dd", "if=/dev/zero", f"of={ballast}", "bs=4k"], capture_output=True, check=False)
+            leader.start()
+            until("a read", lambda: cluster.ask(leader, "/v1/namespace/d?stale"))
         finally:
             for server in cluster.servers:
                 server.kill()
