@@ -4,6 +4,7 @@
 #include "base/contain.h"
 #include "io/clock.h"
 #include "io/log.h"
+#include "state/queries/items.h"
 #include "telemetry/registry.h"
 #include "wire/value_json.h"
 
@@ -22,9 +23,12 @@ constexpr Duration kRecordRetry = seconds(1);
 constexpr std::int64_t kWatchTimeDivisor = 10;
 
 bool may_concern(const state::AllocChange& change, const state::Snapshot& snapshot) {
-    if (change.rollout_failed ||
-        (change.after == model::AllocClientStatus::Failed && change.before != change.after)) {
+    if (change.rollout_failed) {
         return true;
+    }
+    if (model::is_terminal(change.after) && change.before != change.after) {
+        const auto ended = snapshot.alloc(change.id);
+        return ended && state::has_failed_its_work(*ended);
     }
     // A check that fails changes no status.
     const auto alloc = change.after == model::AllocClientStatus::Running ? snapshot.alloc(change.id)

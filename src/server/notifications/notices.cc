@@ -5,6 +5,7 @@
 #include "server/backups/backup_jobs.h"
 #include "server/notifications/cluster_event_log.h"
 #include "server/verdicts/verdicts.h"
+#include "state/queries/items.h"
 
 #include <fmt/format.h>
 
@@ -312,12 +313,12 @@ void NoticeFinder::find_in(
         if (const auto alloc = change.rollout_failed ? snapshot.alloc(change.id) : std::nullopt) {
             out.push_back(of_rollout(*alloc));
         }
-        if (change.after != model::AllocClientStatus::Failed || change.before == change.after) {
+        if (!model::is_terminal(change.after) || change.before == change.after) {
             continue;
         }
         // A workflow may continue after a failed step, so only the run's result is reported.
         const auto alloc = snapshot.alloc(change.id);
-        if (alloc && !model::is_workflow(alloc->job())) {
+        if (alloc && state::has_failed_its_work(*alloc) && !model::is_workflow(alloc->job())) {
             const model::Verdict verdict = failure_verdict(snapshot, *alloc);
             out.push_back(with_advice(of_alloc(*alloc, verdict), verdict));
         }

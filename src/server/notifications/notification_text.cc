@@ -41,6 +41,13 @@ std::string default_title(const Notification& n) {
     if (n.count == 1) {
         return first;
     }
+    const Notice& last = n.notices.back();
+    const auto is_about_last = [&](const Notice& one) { return one.object == last.object; };
+    if (last.is_resolved && n.count == n.notices.size() &&
+        std::ranges::all_of(n.notices, is_about_last)) {
+        // The problem has come and gone since the previous message.
+        return last.text;
+    }
     const auto* const kind = std::ranges::find(kNoticeKinds, n.kind, &NoticeKindName::kind);
     return n.job_id.empty() ? fmt::format("{} {}", n.count, kind->many)
                             : fmt::format("{} {} of job \"{}\"", n.count, kind->many, n.job_id);

@@ -277,6 +277,15 @@ TEST(NotificationText, UsersTextStaysText) {
     EXPECT_EQ(written->title, "<" + text->title + ">") << "a value is not a template";
 }
 
+TEST(NotificationText, AProblemThatHasComeAndGoneIsTitledAsResolved) {
+    Notification both = example_notification(NoticeKind::NodeDown, kBegin);
+    both.notices.push_back(both.notices.front());
+    both.notices.back().is_resolved = true;
+    both.notices.back().text = "resolved: it is back";
+    both.count = 2;
+    EXPECT_EQ(render(both, {}, "global")->title, "resolved: it is back");
+}
+
 TEST(NotificationText, Templates) {
     const NotificationTemplates templates{
         .title = "[${region}] ${kind}",

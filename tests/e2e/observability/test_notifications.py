@@ -190,6 +190,16 @@ def test_a_receiver_that_was_away_and_a_leader_that_fell():
         assert [one["job"] for one in hook.messages[heard:]] == ["later"], "nothing old came again"
 
 
+def test_a_group_that_exceeds_its_time_limit_is_reported():
+    with Webhook().listen() as hook, Cluster() as cluster:
+        server = cluster.start_servers(1, agent=webhook(hook.port))[0]
+        cluster.start_clients(1)
+        task = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sleep", "args": ["600"]}}
+        server.api().wait_leader()
+        server.api().put("/v1/jobs", {"Job": {"ID": "slow", "Type": "batch", "TaskGroups": [{"Name": "g", "MaxRunDuration": 10**9, "Tasks": [task]}]}})
+        assert "max_run_duration" in until("the notification", lambda: hook.about(kind="job-failed", job="slow"))[0]["title"]
+
+
 def test_deployments_runs_and_nodes():
     with Webhook().listen() as hook, Cluster() as cluster:
         cluster.start_servers(1, more=lambda _: 'min_heartbeat_ttl = "1s"\n  heartbeat_grace = "1s"', agent=webhook(hook.port))
