@@ -1,6 +1,7 @@
 #include "compose/import.h"
 
 #include "base/letters.h"
+#include "base/strings.h"
 #include "compose/draft.h"
 #include "compose/hcl_text.h"
 #include "compose/keys.h"
@@ -24,6 +25,18 @@ constexpr std::int64_t kDiskHeadroom = 200;
 /// Many programs crash a few seconds after their start, when they first use a setting or database.
 constexpr std::string_view kServiceMinHealthyTime = "7s";
 
+/// Returns the HCL for the host name of a service's own group, or "". The engine's default would
+/// not resolve, and programs such as Java's look their own host name up.
+std::string hostname_of(const Draft& draft, const Step& step) {
+    const std::string given = step.service->text_at("hostname");
+    if (!given.empty() || draft.is_swarm || step.service->find("uts") != nullptr) {
+        return given.empty() ? "" : hcl_text(given);
+    }
+    const std::string label = strings::replace_all(step.service->name, "_", "-");
+    return step.replicas == 1 ? hcl_text(label)
+                              : fmt::format("\"{}-$${{NOMAD_ALLOC_INDEX}}\"", label);
+}
+
 void add_ports(const Draft& draft, const std::string& hostname, HclBody& group) {
     if (draft.ports.empty() && !draft.spread) {
         return;
@@ -33,7 +46,7 @@ void add_ports(const Draft& draft, const std::string& hostname, HclBody& group) 
         network.set_text("mode", "bridge");
     }
     if (!hostname.empty()) {
-        network.set_text("hostname", hostname);
+        network.set("hostname", hostname);
     }
     for (const PublishedPort& port : draft.ports) {
         HclBody& block = network.block("port", {port.label});
@@ -277,7 +290,7 @@ void fill_group(
     // twice.
     const bool may_overlap = !web.empty() && std::ranges::count(steps, false, &Step::ends) == 1;
     add_constraints(draft, group);
-    add_ports(draft, draft.spread ? steps.front().service->text_at("hostname") : "", group);
+    add_ports(draft, draft.spread ? hostname_of(draft, steps.front()) : "", group);
     group.append(std::move(web));
     add_policies(draft, std::ranges::all_of(steps, &Step::ends), may_overlap, group);
     for (const auto& [label, volume] : draft.volumes) {

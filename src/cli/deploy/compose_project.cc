@@ -244,6 +244,14 @@ std::string find_missing_input(
     return name == project.unset.end() ? "" : "the variable " + *name;
 }
 
+/// Configurations such as nginx's name its address, which the private network does not serve.
+bool names_docker_resolver(const std::string& directory) {
+    return expr::contains_match(
+        detect::source_text(source_tree_of(directory), "conf|cfg|template|ya?ml|env|sh"),
+        R"(\b127\.0\.0\.11\b)"
+    );
+}
+
 /// Docker would mount an empty directory in place of a file that is not committed.
 Result<void> check_embedded_files_exist(const std::string& earlier, const ComposeProject& project) {
     for (const std::string& path : project.result.missing_paths) {
@@ -337,7 +345,16 @@ Result<void> convert_compose_project(
         options.separates_services =
             is_deployed ? network["Mode"].text() == "bridge" : options.has_private_network;
     }
+    const bool keeps_docker_resolver = options.separates_services && is_new_file && !is_deployed &&
+                                       names_docker_resolver(directory);
+    options.separates_services = options.separates_services && !keeps_docker_resolver;
     auto converted = run_conversion(context, directory, name, options, project);
+    if (converted && keeps_docker_resolver) {
+        project.result.notes.emplace_back(
+            "Docker's resolver 127.0.0.11 needs all services in one group, so an update restarts "
+            "all of them"
+        );
+    }
     if (!converted && options.separates_services && !is_deployed) {
         const std::string obstacle = converted.error().message;
         options.separates_services = false;

@@ -98,6 +98,9 @@ def test_services_keep_the_names_that_compose_gives_them(world, tmp_path):
     queue = {"image": "local/db:1", "hostname": "broker", "command": listens, "init": True}
     host.deploy(project(tmp_path / "bus", web={"image": "local/app:1"}, queue=queue))
     assert host.inside(containers(site, host, "bus")["web"], "wget -qO- queue:9092 broker:9092") == "dbdb"
+    assert host.inside(containers(site, host, "bus")["web"], "wget -qO- $(hostname):8080") == "app 1"
+    proxied = project(tmp_path / "proxied", web={"image": "local/app:1"}, db={"image": "local/db:1"})
+    assert host.deploy(write(proxied, {"nginx.conf": "resolver 127.0.0.11;"}), "-output").stdout.count("  group ") == 1
     refused = host.deploy(project(tmp_path / "bus-queue", app={"image": "local/app:1", "ports": ["8080"]}), code=1)
     assert "job bus already has a service called bus-queue" in refused.stderr
     host.deploy(project(tmp_path / "dotted", web={"image": "local/app:1"}, **{"db.local": {"image": "local/db:1"}}))
