@@ -146,8 +146,13 @@ Result<int> retry_allocations(Context& context, Api& api, const std::string& job
     if (std::ranges::none_of(Doc(allocs).list(), [](Doc alloc) {
             const bool has_failed = alloc["ClientStatus"].text() == "failed" ||
                                     alloc["ClientDescription"].text() == model::kOutOfTime;
-            return has_failed && alloc["DesiredStatus"].text() == "run" &&
-                   alloc["NextAllocation"].text().empty();
+            const Doc requested = alloc["DesiredTransition"];
+            const bool is_killed_by_drain = alloc["ClientStatus"].text() == "complete" &&
+                                            requested["Migrate"].flag() &&
+                                            requested["ForceReschedule"].flag();
+            const bool is_retryable =
+                alloc["DesiredStatus"].text() == "run" ? has_failed : is_killed_by_drain;
+            return is_retryable && alloc["NextAllocation"].text().empty();
         })) {
         return failure("Job \"{}\" has no failed allocations to run again", job);
     }

@@ -31,7 +31,8 @@ std::set<std::string> groups_with_rollouts(Doc job) {
             out.insert(group["Name"].text());
         }
     }
-    return job["Type"].text() == "service" && !job["Stop"].flag() ? out : std::set<std::string>();
+    const bool keeps_running = job["Type"].text() == "service" || job["Type"].text() == "system";
+    return keeps_running && !job["Stop"].flag() ? out : std::set<std::string>();
 }
 
 /// Returns how long the job's templates may hold a change back.

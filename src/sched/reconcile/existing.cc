@@ -56,6 +56,15 @@ bool is_unproven(const state::Snapshot& snapshot, const state::AllocView& alloc,
            !is_available_alloc(snapshot, alloc, alloc.group(), now);
 }
 
+/// Returns true for a member whose timeout fails its gang: a leader, or any if there is none.
+bool decides_gang(const state::AllocView& alloc) {
+    const auto leads = [](const model::TaskGroup& group) {
+        return std::ranges::any_of(group.tasks, &model::Task::leader);
+    };
+    return alloc.job().gang &&
+           (leads(alloc.group()) || std::ranges::none_of(alloc.job().task_groups, leads));
+}
+
 void fill(
     ExistingAlloc& a, const state::Snapshot& snapshot, const state::AllocView& view, WallTime now
 ) {
@@ -86,9 +95,9 @@ void fill(
     a.stops_at_once = move.kind == state::MoveKind::Immediate;
     a.move_owner = move.owner;
     a.reschedule = wish.force_reschedule.value_or(false);
-    // As in Nomad, a timeout is final, unless an operator retries it. A gang fails with it.
+    // As in Nomad, a timeout is final, unless an operator retries it.
     const bool is_retried = a.reschedule && !a.migrate;
-    if ((is_retried || view.job().gang) && state::is_complete_by_timeout(view)) {
+    if (state::is_complete_by_timeout(view) && (is_retried || decides_gang(view))) {
         a.client = model::AllocClientStatus::Failed;
         a.has_done_its_work = false;
     }

@@ -539,7 +539,13 @@ private:
                 failed += counts.failed + counts.lost;
             }
         }
-        if (complete == 0 && failed > 0) {
+        // The summary counts what timed out or was killed as complete.
+        const auto current = state_.job(job_.namespace_, job_.id);
+        const bool has_unfinished_item =
+            !job_.gang && current != nullptr && !current->stop &&
+            current->version == job_.version &&
+            state::worst_recorded_outcome(state_.tables(), job_) != model::ItemOutcome::Succeeded;
+        if ((complete == 0 && failed > 0) || has_unfinished_item) {
             seen_.run.what = "its allocations failed and have been garbage-collected";
             seen_.run.hint.help = "Use the retain block to keep runs and their logs longer.";
         } else if (complete == 0 && is_per_node()) {
@@ -548,7 +554,6 @@ private:
             seen_.run.hint = hint_for_placement(problem.cause);
         }
         // Stopping a job creates a version, so `job_` may be the one from before the stop.
-        const auto current = state_.job(job_.namespace_, job_.id);
         const bool never_ran =
             complete == 0 && job_.type == "batch" && current != nullptr && current->stop;
         seen_.states.run = !seen_.run.what.empty() ? Run::Failed

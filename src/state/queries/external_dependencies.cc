@@ -67,9 +67,14 @@ PlainWork plain_work(const Snapshot& snapshot, const model::Job& job) {
         }
     }
     if (out.changed == Index{}) {
-        out.is = job.stop                         ? DependencyJobState::Stopped
-                 : has_only_failed(snapshot, job) ? DependencyJobState::Failed
-                                                  : DependencyJobState::Succeeded;
+        // The summary counts what timed out or was killed as complete. A gang's members that are
+        // stopped say nothing about it.
+        const bool has_failed = has_only_failed(snapshot, job) ||
+                                (!job.gang && worst_recorded_outcome(snapshot.tables(), job) !=
+                                                  model::ItemOutcome::Succeeded);
+        out.is = job.stop     ? DependencyJobState::Stopped
+                 : has_failed ? DependencyJobState::Failed
+                              : DependencyJobState::Succeeded;
     }
     return out;
 }

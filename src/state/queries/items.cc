@@ -346,6 +346,25 @@ Range<ItemRecord> item_records_since(const Snapshot& snapshot, WallTime since) {
     return snapshot.tables().items.range<ItemByEnd>({first, Uuid{}}, {UINT64_MAX, kLastUuid});
 }
 
+ItemOutcome worst_recorded_outcome(const Tables& tables, const model::Job& job) {
+    std::map<std::pair<std::string_view, std::uint32_t>, ItemOutcome> last;
+    for (const ItemRecord& record :
+         item_records(tables, job.namespace_, job.id, version_of_job(job))) {
+        const auto [known, is_first] =
+            last.try_emplace({record.group->name, record.index}, record.outcome);
+        if (!is_first && known->second != ItemOutcome::Succeeded) {
+            known->second = record.outcome;
+        }
+    }
+    ItemOutcome out = ItemOutcome::Succeeded;
+    for (const auto& [item, outcome] : last) {
+        if (outcome != ItemOutcome::Succeeded && !model::is_failure(out)) {
+            out = outcome;
+        }
+    }
+    return out;
+}
+
 const model::Run* run_of_items(
     const Tables& tables, Text ns, Text job_id, const VersionOfJob& version
 ) {

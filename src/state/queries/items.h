@@ -70,6 +70,9 @@ Range<model::ItemRecord> item_records(
 );
 /// In the order of their ends.
 Range<model::ItemRecord> item_records_since(const Snapshot& snapshot, WallTime since);
+/// Returns the worst outcome among the last attempts of the version's items: a failure, or else
+/// Lost or Stopped, or else Succeeded. Without records, that is Succeeded too.
+model::ItemOutcome worst_recorded_outcome(const Tables& tables, const model::Job& job);
 /// Returns the run of a workflow's version, which outlasts the job, or null.
 const model::Run* run_of_items(
     const Tables& tables, Text ns, Text job_id, const VersionOfJob& version

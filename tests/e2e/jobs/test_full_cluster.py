@@ -1,6 +1,6 @@
 """What commands print and return when no node has room for a successor. server/updates/full_cluster_test.cc covers the rules themselves."""
 import pytest
-from harness import Cluster
+from harness import Cluster, until
 
 S = 1_000_000_000
 FAILS_ON_BAD_WORD = '[ "$WORD" != bad ] && exec sleep 600'
@@ -74,6 +74,29 @@ def test_a_gang_fails_when_a_group_exceeds_its_time_limit():
         agent.api().put("/v1/jobs", {"Job": {"ID": "train", "Type": "batch", "Gang": True, "TaskGroups": groups}})
         agent.api().wait("the gang to end", "/v1/job/train", lambda job: job["Status"] == "dead")
         assert "max_run_duration of 2s exceeded" in agent.cli("job", "status", "-verdict", "train", check=False).stdout
+
+
+def test_work_that_a_drain_kills_fails_and_can_run_again(two_nodes):
+    job = service("once", 32, Migrate=None, Update=None, ReschedulePolicy={"Attempts": 0, "Unlimited": False})
+    api = two_nodes.api()
+    api.put("/v1/jobs", {"Job": {**job, "Type": "batch"}})
+    killed = running(api.wait_allocs("once", running))[0]
+    two_nodes.cli("node", "drain", "-enable", "-yes", "-force", killed["NodeID"])
+    api.wait("the failed run", "/v1/job/once/runs", lambda runs: runs[0]["Status"] == "failed")
+    two_nodes.cli("job", "again", "once")
+    api.wait_allocs("once", lambda allocs: [one for one in running(allocs) if one["ID"] != killed["ID"]])
+
+
+def test_a_job_that_timed_out_releases_no_dependent_after_its_allocations_are_collected():
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        api = agent.api()
+        for name, more in ("slow", {"MaxRunDuration": S}), ("next", {"After": [{"Name": "job.slow"}]}):
+            api.put("/v1/jobs", {"Job": {**service(name, 32, Migrate=None, Update=None, **more), "Type": "batch"}})
+        api.wait("the timeout", "/v1/job/slow", lambda job: job["Status"] == "dead")
+        until("the collection", lambda: agent.cli("system", "gc") and not api.get("/v1/job/slow/allocations"))
+        agent.cli("job", "eval", "next", check=False)
+        assert api.get("/v1/job/slow/runs")[0]["Status"] == "failed" and not api.get("/v1/job/next/allocations")
 
 
 def test_a_drain_names_what_it_waits_for(two_nodes):
