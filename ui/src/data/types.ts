@@ -197,6 +197,7 @@ export interface AllocListStub {
   CreateTime: number;
   ModifyTime: number;
   Rollout: AllocRollout | null;
+  Replacement: AllocReplacement | null;
 }
 
 export interface AllocMetric {
@@ -230,6 +231,21 @@ export interface AllocNetworkStatus {
   AddressIPv6: string;
   DNS: DNSConfig | null;
   PrivateAddress: string;
+}
+
+export interface AllocReplacement {
+  Pending: boolean;
+  Content: string | null;
+  Successor: string;
+  Failure: string;
+  FailedAt: string | null;
+  FailedIndex: number;
+  Owner: string;
+  OwnerID: string;
+  Order: string;
+  Deadline: number;
+  Result: string;
+  CreateIndex: number;
 }
 
 export interface AllocResourceUsage {
@@ -356,6 +372,7 @@ export interface Allocation {
   RunItem: unknown;
   Rollout: AllocRollout | null;
   RunOutputs: Record<string, string> | null;
+  Replacement: AllocReplacement | null;
 }
 
 export interface Attribute {
@@ -584,6 +601,7 @@ export interface ClientHostVolumeConfig {
   Path: string;
   ReadOnly: boolean;
   ID: string;
+  Restoring: boolean;
 }
 
 export interface ClusterUsage {
@@ -813,6 +831,7 @@ export interface DesiredTransition {
   ForceReschedule: boolean | null;
   NoShutdownDelay: boolean | null;
   MigrateDisablePlacement: boolean | null;
+  AbandonDisk: boolean | null;
 }
 
 export interface DesiredUpdates {
@@ -854,6 +873,7 @@ export interface DisconnectStrategy {
   StopOnClientAfter: number | null;
   Replace: boolean | null;
   Reconcile: string;
+  Spare: boolean | null;
 }
 
 export interface DiskStats {
@@ -1013,6 +1033,7 @@ export interface HostVolume {
   Allocations: AllocListStub[] | null;
   MoveNodeID: string;
   StaleNodeID: string;
+  SupersededNodeIDs: string[] | null;
 }
 
 export interface HostVolumeCapability {
@@ -1081,6 +1102,7 @@ export interface Job {
   After: Dependency[] | null;
   OnFailure: string;
   BackfillParallel: number;
+  Gang: boolean;
 }
 
 export interface JobACL {
@@ -1217,6 +1239,9 @@ export interface JobRun {
   AllocID: string;
   Reason: string;
   Verdict: Verdict;
+  Outcome: string;
+  CPUTime: number;
+  PeakMemoryBytes: number;
 }
 
 export interface JobScaleStatus {
@@ -1295,6 +1320,7 @@ export interface JobSummary {
   Children: JobChildrenSummary | null;
   CreateIndex: number;
   ModifyIndex: number;
+  Paused: boolean;
 }
 
 export interface JobUIConfig {
@@ -2159,6 +2185,9 @@ export interface ServicePublish {
   Sticky: boolean;
   Maintenance: string;
   AccessLog: boolean;
+  BufferRequests: boolean | null;
+  AllowPreflight: boolean;
+  RewriteRedirects: boolean | null;
 }
 
 export interface ServiceRegistration {
@@ -2441,6 +2470,8 @@ export interface TaskState {
   FinishedAt: string | null;
   Events: TaskEvent[] | null;
   Paused: string;
+  CPUTime: number;
+  PeakMemoryBytes: number;
 }
 
 export interface Template {
