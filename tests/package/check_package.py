@@ -99,13 +99,15 @@ class Systemd:
             (self.root / "run/systemctl.answer").write_text(str(code))
 
     def answer(self, verb, name):
-        assert verb in ("daemon-reload", "is-active", "start", "stop", "disable", "restart", "try-restart"), verb
+        assert verb in ("daemon-reload", "is-active", "is-failed", "start", "stop", "disable", "restart", "try-restart"), verb
         ran = self.runs() and name.startswith("nomad-lite")
         if ran and verb in ("stop", "disable", "restart", "try-restart"):
             self.process.terminate()
             assert self.process.wait(PATIENCE_S) == 0
         if verb in ("start", "restart") or (ran and verb == "try-restart"):
             self.start()
+        if verb == "is-failed":
+            return 1
         return 3 if verb == "is-active" and not ran else 0
 
     def runs(self):
