@@ -612,11 +612,14 @@ Result<void> Agent::write_addresses() const {
     if (server_) {
         out["rpc"] = server_->own().rpc_address();
     }
-    return io::write_file_atomic(
-        data_dir_ + "/addresses.json",
-        wire::write_json(Value(std::move(out)), wire::Layout::Pretty) + "\n",
-        0644
-    );
+    const std::string path = data_dir_ + "/addresses.json";
+    const std::string text = wire::write_json(Value(std::move(out)), wire::Layout::Pretty) + "\n";
+    if (io::write_file_atomic(path, text, 0644)) {
+        return {};
+    }
+    // On a full disk, the file that a crash has left holds the only block that can be had.
+    static_cast<void>(io::remove_file(path));
+    return io::write_file_atomic(path, text, 0644);
 }
 
 std::string Agent::rpc_address() const {
