@@ -193,7 +193,7 @@ private:
         if (!deployment_.empty()) {
             headline(fmt::format("Monitoring deployment \"{}\"", shown(deployment_)));
             const auto result = monitor_deployment(context_, api_, deployment_, "    ");
-            // Stopping a job cancels its deployment, which is no failure of the stop.
+            // Stopping a job cancels its deployment, so a cancelled one is not an error here.
             return result && stops_job_ && status_ == "complete" ? Result<int>(0) : result;
         }
         if (status_ == "failed") {
