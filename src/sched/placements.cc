@@ -4,6 +4,7 @@
 #include "sched/turn.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <string>
 #include <utility>
@@ -67,10 +68,11 @@ public:
                 }
             }
         }
+        const bool has_exchanged = failed_.size() == wanted && exchange_places();
         // What was replaced after a failure may have left the room that was missing. Otherwise
         // another attempt only finds the reason.
         for (const PlaceRequest& request : failed_) {
-            if (has_freed_room_ || !assembly_.has_failed(request.group)) {
+            if (!has_exchanged && (has_freed_room_ || !assembly_.has_failed(request.group))) {
                 place(request, true);
             } else {
                 assembly_.fail(request, placer_);
@@ -125,6 +127,43 @@ private:
             placer_.take_back(*request.previous);
         }
         return false;
+    }
+
+    /// Updates several groups at once if each needs what another one holds, as when two services
+    /// exchange their ports. Call it only if nothing has been placed. If it returns true, the
+    /// placer does not know of these placements, and so must make no more.
+    bool exchange_places() {
+        const auto is_update = [](const PlaceRequest& request) {
+            return request.stop_previous && request.stop_previous->description == kStoppedForUpdate;
+        };
+        std::vector<PlaceRequest> updates;
+        std::ranges::copy_if(failed_, std::back_inserter(updates), is_update);
+        const auto has_other_job = [&](const PlaceRequest& request) {
+            return request.job != failed_.front().job;
+        };
+        if (updates.empty() || updates.front().group == updates.back().group ||
+            std::ranges::any_of(failed_, has_other_job)) {
+            return false;
+        }
+        Rng rng = in_.rng;
+        Placer trial(in_, *updates.front().job, rng);
+        trial.add_existing(allocs_);
+        for (const PlaceRequest& request : updates) {
+            trial.release(*request.previous);
+        }
+        std::vector<Placed> places;
+        for (const PlaceRequest& request : updates) {
+            auto placed = trial.place(request);
+            if (!placed) {
+                return false;
+            }
+            places.push_back(std::move(*placed));
+        }
+        for (std::size_t i = 0; i < updates.size(); ++i) {
+            assembly_.place(updates[i], std::move(places[i]));
+        }
+        std::erase_if(failed_, is_update);
+        return true;
     }
 
     bool place_beside(PlaceRequest request) {

@@ -21,6 +21,27 @@ namespace {
 
 constexpr std::int64_t kHighestPort = 65'535;
 constexpr unsigned kProjectFileMode = 0644;
+constexpr Duration kNetworkAwaitedFor = seconds(10);
+constexpr Duration kNetworkPoll = milliseconds(250);
+
+/// The job file keeps this answer, so a network that is still starting is worth a short wait.
+bool has_private_network(const Context& context, Api& api) {
+    for (Duration waited;; waited = waited + kNetworkPoll) {
+        const Value network = api.get({"network"}).value_or(Value());
+        if (!Doc(network)["Enabled"].flag() || Doc(network)["Ready"].flag()) {
+            return Doc(network)["Ready"].flag();
+        }
+        if (waited >= kNetworkAwaitedFor) {
+            context.ui().warn(fmt::format(
+                "The job file does not use the private network, which is not ready on every node. "
+                "To see why: {} network status",
+                context.program()
+            ));
+            return false;
+        }
+        context.env().sleep(kNetworkPoll);
+    }
+}
 
 Result<void> read_repeated_flags(const Context& context, detect::DeployOptions& out) {
     if (context.flags().given("host")) {
@@ -282,8 +303,7 @@ Result<GeneratedProject> generate_project(
         NL_TRY_VOID_OR(api.get({"status", "leader"}), "cannot reach the cluster");
     }
     options.domain = publishing_domain(api);
-    const Value network = api.get({"network"}).value_or(Value());
-    options.has_private_network = Doc(network)["Ready"].flag();
+    options.has_private_network = has_private_network(context, api);
     NL_TRY_VOID(plan_project(context, api, directory, out));
     out.comment = project_comment(context, api, directory, options.name);
     out.path =

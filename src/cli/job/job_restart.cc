@@ -1,6 +1,7 @@
 // job restart: all allocations of a job, batch by batch, in place or by way of new ones.
 
 #include "cli/context.h"
+#include "cli/job/restart_crashes.h"
 #include "cli/output/tables.h"
 #include "cli/requests/lookup.h"
 
@@ -22,6 +23,8 @@ constexpr std::int64_t kMostPolls = 24 * 60 * 60;
 constexpr int kMostQuestions = 100;
 /// Each restart in progress takes a thread and a connection, and agents limit those of one client.
 constexpr std::size_t kConcurrentRestartsMax = 64;
+/// How long the first restarted tasks of a group must keep running before the others stop.
+constexpr Duration kFirstRestartWatchedFor = seconds(3);
 
 struct Plan {
     std::size_t batch_size{1};
@@ -227,7 +230,10 @@ private:
                     batch.size()
                 ));
             }
-            const std::vector<Problem> here = restart_batch(batch);
+            std::vector<Problem> here = restart_batch(batch);
+            if (here.empty()) {
+                here = early_crashes(batch);
+            }
             all.insert(all.end(), here.begin(), here.end());
             if (first + batch.size() == chosen.size()) {
                 break;
@@ -372,6 +378,37 @@ private:
                     problem.text
                 );
                 out.push_back(std::move(problem));
+            }
+        }
+        return out;
+    }
+
+    /// Watches the first batch of each group of a service. What crashes those tasks, such as a
+    /// wrong configuration file, would also crash the rest.
+    std::vector<Problem> early_crashes(std::span<const Value* const> batch) {
+        std::vector<Doc> watched;
+        for (const Value* item : batch) {
+            const Doc alloc(*item);
+            const std::string type = job_of(alloc)["Type"].text();
+            if ((type == "service" || type == "system") && !context_.on("reschedule") &&
+                watched_groups_.insert(alloc["TaskGroup"].text()).second) {
+                watched.push_back(alloc);
+            }
+        }
+        if (!watched.empty()) {
+            context_.env().sleep(kFirstRestartWatchedFor);
+        }
+        std::vector<Problem> out;
+        for (const Doc alloc : watched) {
+            const auto now = api_.get({"allocation", alloc["ID"].text()});
+            const std::string why = now ? crash_since_restart(alloc, *now) : now.error().message;
+            if (!why.empty()) {
+                out.push_back(
+                    {fmt::format(
+                         "Error restarting allocation \"{}\": {}", short_id(alloc["ID"]), why
+                     ),
+                     true}
+                );
             }
         }
         return out;
@@ -561,6 +598,7 @@ private:
     FoundJob job_;
     Plan plan_;
     Value versions_;
+    std::set<std::string> watched_groups_;
 };
 
 /// Has the servers replace the allocations (server/updates/restarts.h), and waits for the result.

@@ -9,6 +9,15 @@
 
 namespace nl::cli {
 
+Query query_of_output(Doc file) {
+    // Use the run that was listed, even if a newer one has finished since.
+    Query query{{"version", file["Run"].text()}, {"file", file["Path"].text()}};
+    if (const std::string location = file["Location"].text(); !location.empty()) {
+        query.emplace_back("location", location);
+    }
+    return query;
+}
+
 Result<void> download_output(Api& api, const std::string& job, Doc file, const std::string& to) {
     std::error_code error;
     const std::filesystem::path directory = std::filesystem::path(to).parent_path();
@@ -21,11 +30,7 @@ Result<void> download_output(Api& api, const std::string& job, Doc file, const s
             ErrorCode::Unavailable, "cannot write the file {}: {}", to, std::strerror(errno)
         );
     }
-    // Use the run that was listed, even if a newer one has finished since.
-    Query query{{"version", file["Run"].text()}, {"file", file["Path"].text()}};
-    if (const std::string location = file["Location"].text(); !location.empty()) {
-        query.emplace_back("location", location);
-    }
+    const Query query = query_of_output(file);
     std::int64_t size = 0;
     Result<void> got = api.stream({"job", job, "outputs"}, query, [&](std::string_view chunk) {
         size += std::ssize(chunk);

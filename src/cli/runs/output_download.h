@@ -6,8 +6,11 @@
 
 namespace nl::cli {
 
-/// Downloads `file`, an entry of the list of the job's outputs, to the path `to`. That path has
-/// either its old content or the whole file, never a part of it.
+/// Returns the query that selects `file`, an entry of the list of a job's outputs.
+Query query_of_output(Doc file);
+
+/// Downloads `file` to the path `to`. That path has either its old content or the whole file, never
+/// a part of it.
 Result<void> download_output(Api& api, const std::string& job, Doc file, const std::string& to);
 
 }  // namespace nl::cli

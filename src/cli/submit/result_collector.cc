@@ -4,10 +4,14 @@
 #include "cli/deploy/deploy_output.h"
 #include "cli/output/one_line.h"
 #include "cli/runs/output_download.h"
+#include "model/runs/omitted_links.h"
 #include "model/runs/output.h"
+
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <filesystem>
+#include <ranges>
 
 namespace nl::cli {
 namespace {
@@ -21,6 +25,10 @@ constexpr std::size_t kMissingResultsShown = 5;
 
 std::string result_name(Doc file) {
     return std::string(model::output_short_name(file["Name"].text()));
+}
+
+bool is_result(Doc file) {
+    return file["Name"].text() != model::kOmittedLinks;
 }
 
 }  // namespace
@@ -68,7 +76,7 @@ std::string ResultCollector::path_of(std::int64_t index, const std::string& name
 }
 
 Result<void> ResultCollector::claim_paths(std::int64_t index, const Value::List& files) {
-    for (const Doc file : files) {
+    for (const Doc file : files | std::views::filter(is_result)) {
         const std::string name = result_name(file);
         if (name.empty() || name.starts_with('/') || model::has_dot_component(name)) {
             return failure("the result \"{}\" is outside the working directory", name);
@@ -92,11 +100,24 @@ Result<void> ResultCollector::claim_paths(std::int64_t index, const Value::List&
     return {};
 }
 
+Result<void> ResultCollector::note_omitted_links(Doc file) {
+    NL_TRY(const std::string names, api_.get_text({"job", job_, "outputs"}, query_of_output(file)));
+    for (const auto name : std::views::split(names, '\n')) {
+        omitted_.emplace(model::output_short_name(std::string_view(name)));
+    }
+    omitted_.erase("");
+    return {};
+}
+
 Result<void> ResultCollector::download(
     std::int64_t index, const Value::List& files, bool keeps_existing
 ) {
     NL_TRY_VOID(claim_paths(index, files));
     for (const Doc file : files) {
+        if (!is_result(file)) {
+            NL_TRY_VOID(note_omitted_links(file));
+            continue;
+        }
         const std::string path = path_of(index, result_name(file));
         std::error_code error;
         const auto size = static_cast<std::int64_t>(std::filesystem::file_size(path, error));
@@ -201,6 +222,16 @@ bool ResultCollector::finish(const Value::List& items) {
             "Several items wrote {}, so each has its own name, such as {}.",
             shared->first,
             path_of(*shared->second.begin(), shared->first)
+        ));
+    }
+    if (!omitted_.empty()) {
+        context_.ui().warn(fmt::format(
+            "Symlinks that lead to no file in the working directory were not collected: {}{}. To "
+            "collect what they lead to, have the command copy it with `cp -rL`.",
+            fmt::join(omitted_ | std::views::take(kMissingResultsShown), ", "),
+            omitted_.size() > kMissingResultsShown
+                ? fmt::format(" and {} more", omitted_.size() - kMissingResultsShown)
+                : ""
         ));
     }
     if (missing.empty()) {

@@ -35,6 +35,7 @@ private:
     Result<Listing> list();
     Result<void> claim_paths(std::int64_t index, const Value::List& files);
     std::string path_of(std::int64_t index, const std::string& name) const;
+    Result<void> note_omitted_links(Doc file);
     Result<void> download(std::int64_t index, const Value::List& files, bool keeps_existing);
     /// Returns the items whose results are missing.
     std::vector<Doc> download_remaining(const Value::List& items);
@@ -50,6 +51,8 @@ private:
     std::map<std::string, std::set<std::int64_t>> producers_;
     std::set<std::int64_t> complete_;
     std::set<std::string> written_;
+    /// The symlinks that matched a pattern, but that the nodes could not store.
+    std::set<std::string> omitted_;
     std::string problem_;
     bool is_incomplete_{};
 };

@@ -3,6 +3,7 @@
 #include "cli/output/tables.h"
 
 #include <algorithm>
+#include <list>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -16,6 +17,18 @@ constexpr Duration kChangeNoticedWithin = seconds(5);
 /// A rollout in which no allocation has its turn for this long waits for missing instances.
 constexpr Duration kRolloutHeldAfter = seconds(10);
 constexpr Duration kChangeFollowedFor = minutes(30);
+/// Long enough for an agent to restart, or for its allocations to be replaced.
+constexpr Duration kNodeAwaitedFor = minutes(1);
+
+bool keeps_running(Doc job) {
+    return (job["Type"].text() == "service" || job["Type"].text() == "system") &&
+           !job["Stop"].flag();
+}
+
+bool is_live(Doc alloc) {
+    const std::string status = alloc["ClientStatus"].text();
+    return alloc["DesiredStatus"].text() == "run" && (status == "running" || status == "pending");
+}
 
 /// Returns the groups that have a template with change_mode "rollout".
 std::set<std::string> groups_with_rollouts(Doc job) {
@@ -31,8 +44,7 @@ std::set<std::string> groups_with_rollouts(Doc job) {
             out.insert(group["Name"].text());
         }
     }
-    const bool keeps_running = job["Type"].text() == "service" || job["Type"].text() == "system";
-    return keeps_running && !job["Stop"].flag() ? out : std::set<std::string>();
+    return keeps_running(job) ? out : std::set<std::string>();
 }
 
 /// Returns how long the job's templates may hold a change back.
@@ -133,13 +145,9 @@ ChangeProgress progress_of_change(
     ChangeProgress progress;
     for (const Value& item : Doc(allocs).list()) {
         const Doc alloc(item);
-        const std::string status = alloc["ClientStatus"].text();
-        if (!groups.contains(alloc["TaskGroup"].text())) {
-            continue;
+        if (groups.contains(alloc["TaskGroup"].text())) {
+            (is_live(alloc) ? note_progress : note_ended)(progress, alloc, index);
         }
-        const bool is_live =
-            alloc["DesiredStatus"].text() == "run" && (status == "running" || status == "pending");
-        (is_live ? note_progress : note_ended)(progress, alloc, index);
     }
     progress.is_open = progress.is_open || progress.awaits_result;
     if (progress.failure.empty() && !progress.awaits_result && !progress.crashed_alloc.empty()) {
@@ -150,7 +158,7 @@ ChangeProgress progress_of_change(
     return progress;
 }
 
-Result<int> failed_change(
+Result<bool> failed_change(
     const Context& context, const std::string& job, const ChangeProgress& progress
 ) {
     const std::string logs = progress.failed_alloc.empty()
@@ -176,85 +184,212 @@ Result<int> failed_change(
     );
 }
 
+/// Follows a change through the allocations of one job.
+class JobFollower {
+public:
+    JobFollower(Context& context, Api& api, Doc job, std::int64_t index)
+        : context_(context),
+          api_(api),
+          id_(job["ID"].text()),
+          index_(index),
+          groups_(groups_with_rollouts(job)),
+          noticed_within_(kChangeNoticedWithin + longest_template_wait(job)) {}
+
+    /// Returns true when there is nothing more to wait for. Call it once per kVariablePoll.
+    Result<bool> poll() {
+        const auto allocs = groups_.empty() ? Value() : api_.get({"job", id_, "allocations"});
+        if (!allocs) {
+            // A failed request, as during an election, is repeated.
+            failed_for_ = failed_for_ + kVariablePoll;
+            if (failed_for_ < kNodeAwaitedFor) {
+                return allocs.error().code == ErrorCode::PermissionDenied;
+            }
+            return failure(
+                "The variable is stored, but job \"{}\" cannot be followed: {}",
+                id_,
+                allocs.error().message
+            );
+        }
+        failed_for_ = {};
+        const ChangeProgress progress = progress_of_change(*allocs, groups_, index_);
+        const bool is_open = progress.is_open && !progress.is_stale;
+        if (!progress.failure.empty()) {
+            return failed_change(context_, id_, progress);
+        }
+        NL_TRY_VOID(explain_wait(progress, is_open));
+        if (!has_begun_ && !progress.has_live) {
+            return true;
+        }
+        NL_TRY_VOID(watch_nodes(*allocs));
+        if (is_open && !std::exchange(has_begun_, true)) {
+            context_.ui().error(fmt::format("Starting job \"{}\" with the new value...", id_));
+        }
+        const bool may_be_unnoticed = (!has_begun_ || was_away_) && reached_for_ < noticed_within_;
+        if (is_open || !progress.has_live || may_be_unnoticed) {
+            return false;
+        }
+        context_.ui().error(
+            has_begun_ ? fmt::format("Job \"{}\" is healthy with the new value.", id_)
+                       : fmt::format(
+                             "No allocation of job \"{}\" has reported a changed file, so none has "
+                             "restarted.",
+                             id_
+                         )
+        );
+        return true;
+    }
+
+    const std::string& id() const { return id_; }
+
+private:
+    /// Errors: the rollout cannot go on by itself.
+    Result<void> explain_wait(const ChangeProgress& progress, bool is_open) {
+        if (progress.has_stopped_first && !std::exchange(has_warned_, true)) {
+            context_.ui().warn(
+                "No node has room for a successor, so the old allocation stops first."
+            );
+        }
+        const bool is_held = is_open && !progress.is_moving && !progress.awaits_result;
+        held_for_ = is_held ? held_for_ + kVariablePoll : Duration{};
+        if (held_for_ >= kRolloutHeldAfter && progress.has_dead_instance) {
+            return failure(
+                "The variable is stored, but job \"{0}\" cannot roll it out while an instance is "
+                "down. Start that with: {1} job eval -force-reschedule {0}",
+                id_,
+                context_.program()
+            );
+        }
+        if (held_for_ == kRolloutHeldAfter) {
+            context_.ui().warn(fmt::format(
+                "The rollout waits for a deployment, or for unavailable instances. To see which: "
+                "{} job status {}",
+                context_.program(),
+                id_
+            ));
+        }
+        return {};
+    }
+
+    /// A node that is not connected reports nothing, which looks like a change without effect. So
+    /// each node must answer once. Errors: one has not done so for kNodeAwaitedFor.
+    Result<void> watch_nodes(const Value& allocs) {
+        std::string away;
+        for (const Doc alloc : Doc(allocs).list()) {
+            const std::string node = alloc["NodeID"].text();
+            if (!away.empty() || !is_live(alloc) || alloc["ClientStatus"].text() != "running" ||
+                !groups_.contains(alloc["TaskGroup"].text()) || reached_.contains(node)) {
+                continue;
+            }
+            const auto answer = api_.get({"client", "allocation", alloc["ID"].text(), "checks"});
+            if (answer || answer.error().code == ErrorCode::PermissionDenied) {
+                reached_.insert(node);
+            } else {
+                away = alloc["NodeName"].text_or(node);
+            }
+        }
+        reached_for_ = away.empty() ? reached_for_ + kVariablePoll : Duration{};
+        if (away.empty()) {
+            return {};
+        }
+        if (!std::exchange(was_away_, true)) {
+            away_since_ = context_.env().now();
+            context_.ui().warn(fmt::format("Waiting for node {}, which does not answer.", away));
+        }
+        if (context_.env().now() - away_since_ < kNodeAwaitedFor) {
+            return {};
+        }
+        return failure(
+            "The variable is stored, but node {} does not answer. Its instances of job \"{}\" get "
+            "the value when it returns.",
+            away,
+            id_
+        );
+    }
+
+    Context& context_;
+    Api& api_;
+    std::string id_;
+    std::int64_t index_;
+    std::set<std::string> groups_;
+    Duration noticed_within_;
+    bool has_begun_{false};
+    bool has_warned_{false};
+    Duration held_for_;
+    Duration failed_for_;
+    /// The nodes that have answered since the write, and how long ago the last one did.
+    std::set<std::string> reached_;
+    Duration reached_for_;
+    bool was_away_{false};
+    WallTime away_since_;
+};
+
+/// Returns true if a template of the job has the path as a string.
+bool names_variable(Doc job, const std::string& path) {
+    const std::string quoted = fmt::format("\"{}\"", path);
+    for (const Doc group : job["TaskGroups"].list()) {
+        for (const Doc task : group["Tasks"].list()) {
+            if (std::ranges::any_of(task["Templates"].list(), [&](Doc file) {
+                    return file["EmbeddedTmpl"].text().contains(quoted);
+                })) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/// Returns the job that owns the variable, or else the jobs that read it. Those that the caller may
+/// not read are left out.
+Value::List jobs_of_variable(Api& api, const std::string& path) {
+    constexpr std::string_view kJobs = "nomad/jobs/";
+    Value::List out;
+    if (path.starts_with(kJobs)) {
+        const std::size_t length = path.find('/', kJobs.size()) - kJobs.size();
+        if (auto job = api.get({"job", path.substr(kJobs.size(), length)})) {
+            out.push_back(std::move(*job));
+        }
+        return out;
+    }
+    const Value stubs = api.get({"jobs"}).value_or(Value());
+    for (const Doc stub : Doc(stubs).list()) {
+        if (!keeps_running(stub)) {
+            continue;
+        }
+        if (auto job = api.get({"job", stub["ID"].text()}); job && names_variable(*job, path)) {
+            out.push_back(std::move(*job));
+        }
+    }
+    return out;
+}
+
 }  // namespace
 
 Result<int> follow_variable_change(
     Context& context, Api& api, const std::string& path, std::int64_t index
 ) {
-    constexpr std::string_view kJobs = "nomad/jobs/";
-    if (context.on("detach") || !path.starts_with(kJobs)) {
+    if (context.on("detach")) {
         return 0;
     }
-    const std::string id = path.substr(kJobs.size(), path.find('/', kJobs.size()) - kJobs.size());
-    const auto job = api.get({"job", id});
-    const std::set<std::string> groups = job ? groups_with_rollouts(*job) : std::set<std::string>();
-    bool has_begun = false;
-    bool has_warned = false;
-    const Duration noticed_within =
-        kChangeNoticedWithin + (job ? longest_template_wait(*job) : Duration{});
-    Duration held;
-    for (Duration waited; !groups.empty() && waited < kChangeFollowedFor;
-         waited = waited + kVariablePoll) {
-        const auto allocs = api.get({"job", id, "allocations"});
-        if (!allocs && !has_begun) {
-            return 0;
+    std::list<JobFollower> followers;
+    for (const Value& job : jobs_of_variable(api, path)) {
+        followers.emplace_back(context, api, job, index);
+    }
+    for (Duration waited; waited < kChangeFollowedFor; waited = waited + kVariablePoll) {
+        for (auto at = followers.begin(); at != followers.end();) {
+            NL_TRY(const bool is_done, at->poll());
+            at = is_done ? followers.erase(at) : std::next(at);
         }
-        // A failed request, as during an election, is repeated.
-        const ChangeProgress progress =
-            allocs ? progress_of_change(*allocs, groups, index) : ChangeProgress{.is_open = true};
-        const bool is_open = progress.is_open && !progress.is_stale;
-        if (!progress.failure.empty()) {
-            return failed_change(context, id, progress);
-        }
-        if (progress.has_stopped_first && !std::exchange(has_warned, true)) {
-            context.ui().warn("No node has room for a successor, so the old allocation stops first."
-            );
-        }
-        const bool is_held = allocs && is_open && !progress.is_moving && !progress.awaits_result;
-        held = is_held ? held + kVariablePoll : Duration{};
-        if (held >= kRolloutHeldAfter && progress.has_dead_instance) {
-            return failure(
-                "The variable is stored, but job \"{0}\" cannot roll it out while an instance is "
-                "down. "
-                "Start that with: {1} job eval -force-reschedule {0}",
-                id,
-                context.program()
-            );
-        }
-        if (held == kRolloutHeldAfter) {
-            context.ui().warn(fmt::format(
-                "The rollout waits for a deployment, or for unavailable instances. To see which: "
-                "{} job status {}",
-                context.program(),
-                id
-            ));
-        }
-        if (is_open && !std::exchange(has_begun, true)) {
-            context.ui().error(fmt::format("Starting job \"{}\" with the new value...", id));
-        } else if (!is_open && has_begun && progress.has_live) {
-            context.ui().error(fmt::format("Job \"{}\" is healthy with the new value.", id));
-            return 0;
-        } else if (!has_begun && !progress.has_live) {
-            return 0;
-        } else if (!has_begun && waited >= noticed_within) {
-            context.ui().error(fmt::format(
-                "No allocation of job \"{}\" has reported a changed file, so none has restarted.",
-                id
-            ));
+        if (followers.empty()) {
             return 0;
         }
         context.env().sleep(kVariablePoll);
     }
-    if (!has_begun) {
-        return 0;
-    }
     return failure(
-        "The variable is stored, but not every allocation of job \"{}\" has it after {}. To see "
-        "what they wait for: {} job status {}",
-        id,
+        "The variable is stored, but not every allocation of job \"{0}\" has it after {1}. To see "
+        "what they wait for: {2} job status {0}",
+        followers.front().id(),
         to_string(kChangeFollowedFor),
-        context.program(),
-        id
+        context.program()
     );
 }
 

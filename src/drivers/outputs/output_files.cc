@@ -45,7 +45,7 @@ std::optional<std::string> target_of_link(const fs::path& link, const fs::path& 
     return target.substr(inside.size());
 }
 
-/// Adds the regular files under base/below, and the symlinks that lead to one of them.
+/// Adds the regular files and the symlinks under base/below.
 Result<void> add_tree(
     const std::string& base,
     const std::string& below,
@@ -66,14 +66,16 @@ Result<void> add_tree(
             at.disable_recursion_pending();
             continue;
         }
-        const auto target = at->is_symlink(gone) ? target_of_link(at->path(), root) : std::nullopt;
-        if (!target && !fs::is_regular_file(at->symlink_status(gone))) {
+        const bool is_link = at->is_symlink(gone);
+        const auto target = is_link ? target_of_link(at->path(), root) : std::nullopt;
+        if (!is_link && !fs::is_regular_file(at->symlink_status(gone))) {
             continue;
         }
         to.push_back(
             {.name = shown + relative.substr(below.size()),
              .base = base,
-             .relative = target ? below + "/" + *target : relative}
+             .relative = target ? below + "/" + *target : relative,
+             .is_omitted = is_link && !target}
         );
         if (to.size() > kOutputFilesMax * 10) {
             break;
@@ -143,7 +145,7 @@ Result<std::vector<OutputFile>> find_output_files(
         }
         const bool is_name = pattern.find_first_of("*?") == std::string::npos;
         if (order.succeeded && is_name && std::ranges::none_of(out, [&](const OutputFile& file) {
-                return model::output_matches(pattern, file.name);
+                return !file.is_omitted && model::output_matches(pattern, file.name);
             })) {
             return fail(
                 ErrorCode::InvalidArgument,

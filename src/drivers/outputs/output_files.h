@@ -19,6 +19,8 @@ struct OutputFile {
     /// The file is at `relative`, which must not escape the directory `base`.
     std::string base;
     std::string relative;
+    /// It is a symlink that leads to no file in its own tree, so only its name is stored.
+    bool is_omitted{false};
 };
 
 /// Lists the files to upload. Errors: InvalidArgument if a declared output is missing or there are

@@ -4,6 +4,7 @@
 #include "drivers/outputs/output_files.h"
 #include "io/files.h"
 #include "io/unique_fd.h"
+#include "model/runs/omitted_links.h"
 #include "model/runs/reused_outputs.h"
 #include "wire/value_json.h"
 
@@ -219,8 +220,10 @@ Result<std::string> Outputs::upload_files(
     if (cleans_up) {
         NL_TRY_VOID(store->reserve(job + order.run, bytes));
     }
+    std::string omitted;
     for (const OutputFile& file : files) {
-        if (progress.taken.contains(file.name)) {
+        omitted += file.is_omitted ? file.name + "\n" : "";
+        if (file.is_omitted || progress.taken.contains(file.name)) {
             continue;
         }
         int opened = -1;
@@ -256,6 +259,9 @@ Result<std::string> Outputs::upload_files(
         NL_TRY_VOID(save_progress(directory, progress));
     }
     unlink(log.c_str());
+    if (!omitted.empty()) {
+        NL_TRY_VOID(store->put(place + std::string(model::kOmittedLinks), omitted));
+    }
     NL_TRY_VOID(store->put(
         place + std::string(model::kOutputSummary), summary_with_files(progress, directory)
     ));

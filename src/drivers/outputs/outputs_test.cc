@@ -110,7 +110,10 @@ TEST(Outputs, KeepsTheTargetOfALinkOnlyIfItIsInTheSameDirectoryTree) {
     ASSERT_TRUE(kept) << kept.error().message;
     EXPECT_EQ(*kept, "4 files stored, 22 bytes");
     EXPECT_EQ(
-        rig.stored(), (std::vector<std::string>{"a.csv", "best", "stdout", "summary.json", "w"})
+        rig.stored(),
+        (std::vector<std::string>{
+            "a.csv", "best", "omitted-links.txt", "stdout", "summary.json", "w"
+        })
     );
 }
 

@@ -18,10 +18,10 @@ namespace nl::server {
 namespace {
 
 constexpr std::size_t kDrainWaitsNamed = 5;
-/// Every drain stops tasks, so that is worth an event only when it takes long.
-constexpr Duration kSlowEndNamedAfter = minutes(1);
+/// Every drain starts and stops tasks, so that is worth an event only when it takes long.
+constexpr Duration kSlowStepNamedAfter = minutes(1);
 
-/// Returns true if another allocation of the group is starting, and so may end the wait.
+/// Returns true if another allocation of the group has just been placed, and so may end the wait.
 bool has_starting_instance(
     const state::Snapshot& snapshot, const state::AllocView& own, WallTime wall
 ) {
@@ -31,6 +31,7 @@ bool has_starting_instance(
             return other.task_group() == own.task_group() && !other.terminal() &&
                    other.client_status() != model::AllocClientStatus::Unknown &&
                    other.node_id() != own.node_id() && other.healthy().value_or(true) &&
+                   wall < WallTime{other.create_time()} + kSlowStepNamedAfter &&
                    !sched::is_available_alloc(snapshot, other, other.group(), wall);
         }
     );
@@ -66,7 +67,7 @@ std::string wait_of_group(
 std::string wait_of_ending_alloc(
     const state::Snapshot& snapshot, const state::AllocView& alloc, WallTime wall
 ) {
-    if (wall < WallTime{alloc.modify_time()} + kSlowEndNamedAfter) {
+    if (wall < WallTime{alloc.modify_time()} + kSlowStepNamedAfter) {
         return "";
     }
     if (!alloc.has_stopped()) {

@@ -41,6 +41,18 @@ bool asked_to_go(const state::AllocView& alloc) {
     return wish.migrate.value_or(false) && wish.force_reschedule.value_or(false);
 }
 
+/// Returns true for batch work that only its poststop tasks remain of. A stop would not end those,
+/// and would only make the finished work count as interrupted.
+bool is_cleaning_up(const state::AllocView& alloc) {
+    const auto states = alloc.task_states();
+    return alloc.job().type == "batch" &&
+           std::ranges::any_of(alloc.group().tasks, [&](const model::Task& task) {
+               const auto state = states.find(task.name);
+               return task.lifecycle && task.lifecycle->hook == "poststop" &&
+                      state != states.end() && !state->second.started_at.is_zero();
+           });
+}
+
 bool is_forced(const model::DrainStrategy& strategy, WallTime wall) {
     return strategy.deadline.ns < 0 ||
            (!strategy.force_deadline.is_zero() && strategy.force_deadline <= wall);
@@ -166,7 +178,7 @@ public:
 
 private:
     void move_in_turn(const state::AllocView& alloc, bool forced) {
-        if (forced || is_system(alloc.job())) {
+        if (forced ? !is_cleaning_up(alloc) : is_system(alloc.job())) {
             move(alloc, forced);
         } else if (alloc.job().type == "service") {
             move_if_spare(alloc);

@@ -204,6 +204,19 @@ TEST_P(FullCluster, ANewVersionStillWaitsForItsCanary) {
     EXPECT_EQ(deployment().status, model::DeploymentStatus::Running);
 }
 
+TEST_P(FullCluster, TwoGroupsExchangeTheirPorts) {
+    add_node(12'000);
+    group().networks.emplace_back().reserved_ports.push_back({.label = "http", .value = 7001});
+    job.task_groups.push_back(group());
+    job.task_groups[1].name = "other";
+    job.task_groups[1].networks[0].reserved_ports[0].value = 7002;
+    ASSERT_EQ(deploy().size(), 2U);
+    std::swap(job.task_groups[0].networks, job.task_groups[1].networks);
+    EXPECT_EQ(deploy().size(), 2U);
+    EXPECT_EQ(deployment().job_version, 1U);
+    EXPECT_EQ(deployment().status, model::DeploymentStatus::Successful);
+}
+
 TEST_P(FullCluster, AChangedCheckAppliesInPlace) {
     add_node();
     group().update->canary = 1;

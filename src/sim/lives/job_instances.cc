@@ -6,6 +6,7 @@
 #include "sim/changing_values.h"
 #include "sim/field.h"
 #include "sim/lives/job_edits.h"
+#include "state/commands/job.h"
 #include "state/features.h"
 
 #include <fmt/format.h>
@@ -366,15 +367,18 @@ private:
         });
     }
 
-    /// Counts the processes of the job that would answer a request, apart from `except`.
+    /// Counts the processes of the job that would answer a request, apart from `except`. A canary
+    /// does not count before its promotion, because the next version may stop it at any time.
     std::int64_t serving_processes(const std::string& id, const client::TaskId& except = {}) {
+        const state::Snapshot snapshot = cluster().snapshot();
         std::int64_t count = 0;
         for (const auto& [node, machine] : machines().all()) {
             count += std::ranges::count_if(machine.processes, [&](const auto& entry) {
                 const auto& [task, process] = entry;
+                const auto alloc = snapshot.alloc(task.alloc);
                 return names_.at(task.alloc).starts_with(id) && !process.asked &&
-                       std::is_neq(task <=> except) && values_.serves(task, process) &&
-                       passes_check(task.alloc);
+                       !(alloc && alloc->canary()) && std::is_neq(task <=> except) &&
+                       values_.serves(task, process) && passes_check(task.alloc);
             });
         }
         return count;
@@ -475,18 +479,32 @@ private:
         found = own;
     }
 
+    /// Returns true if "web" has returned to a version that was stable, and its deployment has
+    /// announced that it stops first.
+    bool is_rollback_without_room(const state::Snapshot& snapshot) {
+        const model::Deployment* deployment = snapshot.latest_deployment("default", kWebJob);
+        const auto current = job(kWebJob);
+        return deployment != nullptr && deployment->status_description.contains("stop first") &&
+               std::ranges::any_of(snapshot.job_versions("default", kWebJob), [&](const auto& row) {
+                   return row.job->stable && !state::commands::spec_changed(*row.job, *current);
+               });
+    }
+
     /// Without node faults, only an update may take an instance of "web" away, and never the last.
     void check_availability(const client::TaskId& stopping) {
         if (faults_.node_loss || !names_.at(stopping.alloc).starts_with(kWebJob)) {
             return;
         }
-        // Without room for a successor, a restart or a changed secret may stop the only instance.
+        // Without room for a successor, a restart, a changed secret or a rollback may stop the
+        // only instance.
         const state::Snapshot snapshot = cluster().snapshot();
         const auto alloc = snapshot.alloc(stopping.alloc);
         const auto* record = alloc ? alloc->details().replacement.get() : nullptr;
-        const bool stops_first = faults_.full_nodes && record != nullptr &&
-                                 record->owner != model::ReplacementOwner::Drain &&
-                                 record->order == model::ReplacementOrder::StopFirst;
+        const bool is_planned_so = record != nullptr &&
+                                   record->owner != model::ReplacementOwner::Drain &&
+                                   record->order == model::ReplacementOrder::StopFirst;
+        const bool stops_first =
+            faults_.full_nodes && (is_planned_so || is_rollback_without_room(snapshot));
         // A drain also stops what no other node could run.
         const auto is_other_home = [&](const model::Node& node) {
             const auto& reserved = node.reserved_resources;

@@ -88,6 +88,10 @@ TEST(JobLife, EveryWaitEndsOrIsNamedOnFullNodes) {
     EXPECT_EQ(run_disruptions(1230059, faults).violation, "");
     // An allocation of a group without an update block fails during a deployment.
     EXPECT_EQ(run_groups(1230033, faults).violation, "");
+    // A drain waits for instances that keep crashing while they start.
+    EXPECT_EQ(run_disruptions(1250067, faults).violation, "");
+    // A repeated edit is a rollback.
+    EXPECT_EQ(run_instances(1250024, faults).violation, "");
 }
 
 TEST(JobLife, ShortPartitionsStartOnlySpares) {

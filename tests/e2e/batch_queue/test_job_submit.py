@@ -131,6 +131,13 @@ def test_failed_inputs_are_listed_and_results_do_not_overwrite_each_other(agent,
     assert sorted(a["Name"][-3:] for a in allocs(agent, arguments[-1])) == ["[0]", "[1]", "[1]", "[2]"]
 
 
+def test_symlinks_that_cannot_be_collected_are_named(agent, tmp_path):
+    line = "mkdir out; echo 1 > out/a; ln -s a out/inside; ln -s /etc/passwd out/outside; ln -s .. out/up"
+    done = submit(agent, "-wait", "-collect", "out", "-memory", "50M", line, cwd=tmp_path)
+    assert done.returncode == 0 and "were not collected: out/outside, out/up." in done.stderr, done.stderr
+    assert contents(tmp_path / "out") == {"a": "1\n", "inside": "1\n"}
+
+
 def test_a_node_fetches_an_upload_once(agent, tmp_path):
     write(tmp_path, {"1.in": str(tmp_path), "2.in": "two"})
     cache = Path(agent.data_dir, "client", "layer-cache")

@@ -1,6 +1,8 @@
 """What commands print and return when no node has room for a successor. server/updates/full_cluster_test.cc covers the rules themselves."""
+import subprocess
+
 import pytest
-from harness import Cluster, until
+from harness import BINARY, Cluster, until
 
 S = 1_000_000_000
 FAILS_ON_BAD_WORD = '[ "$WORD" != bad ] && exec sleep 600'
@@ -12,6 +14,11 @@ def service(name, memory=600, task=None, **group):
     return {"ID": name, "TaskGroups": [{
         "Name": "g", "Tasks": [task], "RestartPolicy": {"Attempts": 0, "Mode": "fail"}, "Migrate": {"MinHealthyTime": S},
         "Update": {"MinHealthyTime": S, "Canary": 1, "AutoPromote": True}, **group}]}
+
+
+def word_from(path):
+    return {"EmbeddedTmpl": f'WORD={{{{ with nomadVar "{path}" }}}}{{{{ .WORD }}}}{{{{ end }}}}', "DestPath": "secrets/env",
+            "Envvars": True, "ChangeMode": "rollout"}
 
 
 def running(allocs):
@@ -38,9 +45,7 @@ def test_a_bad_secret_and_a_restart_end_with_the_way_back():
     with Cluster() as cluster:
         agent = cluster.ready(client="memory_total_mb = 1000\n")
         agent.cli("var", "put", "nomad/jobs/web", "WORD=good")
-        template = {"EmbeddedTmpl": 'WORD={{ with nomadVar "nomad/jobs/web" }}{{ .WORD }}{{ end }}', "DestPath": "secrets/env",
-                    "Envvars": True, "ChangeMode": "rollout"}
-        deploy(agent.api(), service("web", task={"Templates": [template]}))
+        deploy(agent.api(), service("web", task={"Templates": [word_from("nomad/jobs/web")]}))
         assert "stops first" in agent.cli("job", "restart", "-rolling", "web").stderr
         refused = agent.cli("var", "set", "nomad/jobs/web", "WORD=bad", check=False)
         assert refused.returncode == 1
@@ -54,8 +59,7 @@ def test_a_corrected_secret_does_not_wait_for_an_instance_that_stays_down():
     with Cluster() as cluster:
         agent = cluster.ready()
         agent.cli("var", "put", "nomad/jobs/web", "WORD=good")
-        template = {"EmbeddedTmpl": 'WORD={{ with nomadVar "nomad/jobs/web" }}{{ .WORD }}{{ end }}', "DestPath": "secrets/env",
-                    "Envvars": True, "ChangeMode": "rollout", "Wait": {"Min": 6 * S, "Max": 12 * S}}
+        template = {**word_from("nomad/jobs/web"), "Wait": {"Min": 6 * S, "Max": 12 * S}}
         never = {"Attempts": 0, "Unlimited": False}
         deploy(agent.api(), service("web", 32, {"Templates": [template]}, Count=2, Update={"MinHealthyTime": S}, ReschedulePolicy=never))
         assert agent.cli("var", "set", "nomad/jobs/web", "WORD=bad", check=False).returncode == 1, "it outlasts the template's wait"
@@ -63,6 +67,44 @@ def test_a_corrected_secret_does_not_wait_for_an_instance_that_stays_down():
         assert held.returncode == 1 and "while an instance is down" in held.stderr
         agent.cli("job", "eval", "-detach", "-force-reschedule", "web")
         agent.api().wait_allocs("web", lambda allocs: len(running(allocs)) == 2)
+
+
+def test_a_shared_variable_is_followed_through_every_job_that_reads_it():
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        agent.cli("var", "put", "nomad/jobs", "WORD=good")
+        for name in "api", "web":
+            deploy(agent.api(), service(name, 32, {"Templates": [word_from("nomad/jobs")]}))
+        said = agent.cli("var", "set", "nomad/jobs", "WORD=better").stderr
+        assert '"api" is healthy with the new value' in said and '"web" is healthy with the new value' in said
+        assert agent.cli("var", "set", "nomad/jobs", "WORD=bad", check=False).returncode == 1
+
+
+def test_a_changed_secret_waits_for_an_agent_that_is_down():
+    with Cluster() as cluster:
+        server = cluster.start_servers(1)[0]
+        node = cluster.start_clients(1)[0]
+        server.api().wait_leader()
+        server.cli("var", "put", "nomad/jobs/web", "WORD=good")
+        deploy(server.api(), service("web", 32, {"Templates": [word_from("nomad/jobs/web")]}))
+        node.kill()
+        command = [BINARY, "var", "set", "-address", "http://" + server.addresses()["http"], "nomad/jobs/web", "WORD=better"]
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as change:
+            assert "does not answer" in change.stderr.readline()
+            node.start()
+            assert "is healthy with the new value" in change.stderr.read()
+        assert change.returncode == 0
+
+
+def test_a_restart_ends_at_the_first_instance_that_crashes(tmp_path):
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        crashes = {"Config": {"command": "/bin/sh", "args": ["-c", f"[ -e {tmp_path}/broken ] && sleep 0.5 && exit 7; exec sleep 600"]}}
+        deploy(agent.api(), service("web", 32, crashes, Count=2))
+        (tmp_path / "broken").touch()
+        done = agent.cli("job", "restart", "web", check=False)
+        assert done.returncode == 1 and "exited with 7" in done.stderr
+        assert done.stdout.count("Restarting running tasks") == 1
 
 
 def test_a_gang_fails_when_a_group_exceeds_its_time_limit():
@@ -85,6 +127,21 @@ def test_work_that_a_drain_kills_fails_and_can_run_again(two_nodes):
     api.wait("the failed run", "/v1/job/once/runs", lambda runs: runs[0]["Status"] == "failed")
     two_nodes.cli("job", "again", "once")
     api.wait_allocs("once", lambda allocs: [one for one in running(allocs) if one["ID"] != killed["ID"]])
+
+
+def test_work_that_has_finished_is_not_failed_by_a_drain_during_its_cleanup(two_nodes, tmp_path):
+    job = service("once", 32, {"Config": {"command": "/bin/true"}}, Migrate=None, Update=None, ReschedulePolicy={"Attempts": 0, "Unlimited": False})
+    tasks = job["TaskGroups"][0]["Tasks"]
+    tasks.append({**tasks[0], "Name": "cleanup", "Lifecycle": {"Hook": "poststop"},
+                  "Config": {"command": "/bin/sh", "args": ["-c", f"until [ -e {tmp_path}/go ]; do sleep 0.1; done"]}})
+    api = two_nodes.api()
+    api.put("/v1/jobs", {"Job": {**job, "Type": "batch"}})
+    alloc, = api.wait_allocs("once", lambda allocs: [a for a in allocs if (a["TaskStates"] or {}).get("cleanup", {}).get("State") == "running"])
+    two_nodes.cli("node", "drain", "-enable", "-yes", "-force", "-detach", alloc["NodeID"])
+    api.wait("the drain", f"/v1/node/{alloc['NodeID']}", lambda node: node["DrainStrategy"])
+    (tmp_path / "go").touch()
+    api.wait("the successful run", "/v1/job/once/runs", lambda runs: runs[0]["Status"] == "complete")
+    assert len(api.get("/v1/job/once/allocations")) == 1
 
 
 def test_a_job_that_timed_out_releases_no_dependent_after_its_allocations_are_collected():
