@@ -15,6 +15,23 @@ bool is_instance(const ExistingAlloc& alloc, const model::TaskGroup& group) {
            !alloc.canary && find_group(*alloc.job, group.name) != nullptr;
 }
 
+bool has_static_port(const model::TaskGroup& group, std::int64_t value) {
+    return std::ranges::any_of(group.networks, [&](const auto& network) {
+        return std::ranges::count(network.reserved_ports, value, &model::Port::value) > 0;
+    });
+}
+
+/// Returns true if a static port moves from the group that was `before` to `receiver`.
+bool hands_over_port(
+    const model::TaskGroup& before, const model::TaskGroup& now, const model::TaskGroup& receiver
+) {
+    return std::ranges::any_of(before.networks, [&](const auto& network) {
+        return std::ranges::any_of(network.reserved_ports, [&](const model::Port& port) {
+            return has_static_port(receiver, port.value) && !has_static_port(now, port.value);
+        });
+    });
+}
+
 }  // namespace
 
 StepGate gate_of(const model::Job& job, const model::TaskGroup& group, const model::RunStep* step) {
@@ -159,12 +176,24 @@ bool Reconciler::hold_service(const model::TaskGroup& group, const Allocs& all) 
         // Their version is no longer stored: they keep running, but none is added.
         wanted = std::ssize(pass.sorted.keep) + std::ssize(pass.sorted.unknown);
     }
-    pass.places.count = static_cast<std::size_t>(std::max<std::int64_t>(wanted, 0));
+    // The step that needs the port may be one that this group waits for, so that neither could
+    // start.
+    const auto needs_its_port = [&](const model::TaskGroup& other) {
+        const model::RunStep* step = step_of(*in_.job, other.name);
+        return step != nullptr && step->state == model::StepState::Running &&
+               (!other.update || other.update->canary == 0) &&
+               hands_over_port(*find_group(*serving, group.name), group, other);
+    };
+    const bool is_waiting = step_ != nullptr && step_->state == model::StepState::Waiting;
+    const bool is_in_the_way = serving != nullptr && is_waiting &&
+                               std::ranges::any_of(in_.job->task_groups, needs_its_port);
+    pass.places.count =
+        is_in_the_way ? 0 : static_cast<std::size_t>(std::max<std::int64_t>(wanted, 0));
     keep_serving(pass);
     // Start the deployment before anything is placed, so that users see it wait for earlier steps
     // and fail with them.
     if (group.update && group.update->max_parallel > 0 && in_.job->type == "service" &&
-        step_ != nullptr && step_->state == model::StepState::Waiting) {
+        is_waiting) {
         const bool has_outdated = std::ranges::any_of(all, [&](const Alloc* alloc) {
             return is_instance(*alloc, group) && !same_version(*alloc, *in_.job);
         });

@@ -107,6 +107,21 @@ def test_a_restart_ends_at_the_first_instance_that_crashes(tmp_path):
         assert done.stdout.count("Restarting running tasks") == 1
 
 
+def test_a_static_port_moves_to_a_group_that_its_holder_waits_for():
+    def shop(holder):
+        groups = [service("shop", 32, Name=name, Update={"MinHealthyTime": S}, After=after)["TaskGroups"][0]
+                  for name, after in (("app", None), ("proxy", [{"Name": "app"}]))]
+        groups[holder]["Networks"] = [{"ReservedPorts": [{"Label": "http", "Value": 7001}]}]
+        return {"Job": {"ID": "shop", "TaskGroups": groups}}
+
+    with Cluster() as cluster:
+        api = cluster.ready().api()
+        for version, holder in enumerate((1, 0)):
+            api.put("/v1/jobs", shop(holder))
+            api.wait("the deployment", "/v1/job/shop/deployment", lambda d, v=version: d and (d["JobVersion"], d["Status"]) == (v, "successful"))
+        assert [a["JobVersion"] for a in running(api.get("/v1/job/shop/allocations"))] == [1, 1]
+
+
 def test_a_gang_fails_when_a_group_exceeds_its_time_limit():
     with Cluster() as cluster:
         agent = cluster.ready()
