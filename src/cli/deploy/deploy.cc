@@ -176,7 +176,7 @@ public:
         auto deployed = deploy(draft, placeholders);
         const bool is_waiting =
             !deployed && registered_ && deployed.error().code == ErrorCode::ResourceExhausted;
-        if (!deployed && !is_waiting && !before_.is_null()) {
+        if (!deployed && !is_waiting && !is_released_ && !before_.is_null()) {
             undo_value_import(context_, api_, id_, values_);
         } else if (registered_ && project() != nullptr && !is_preview()) {
             store_project_inputs(context_, api_, *project());
@@ -658,6 +658,8 @@ private:
         } else if (status != "successful" &&
                    !(is_same && status.empty() && running_version(api_, id_))) {
             NL_TRY_VOID(follow_version(context_, api_, file_, *registered_));
+            is_released_ = true;
+            NL_TRY_VOID(follow_last_steps(context_, api_, file_, *registered_));
         } else {
             NL_TRY_VOID(check_still_running(api_, stored));
         }
@@ -770,7 +772,7 @@ private:
     /// Returns a suffix for a failure message that states which version is still running.
     std::string running_version_note() {
         const Doc before(before_);
-        if (before.is_null() || before["Stop"].flag()) {
+        if (before.is_null() || before["Stop"].flag() || is_released_) {
             return "";
         }
         const std::int64_t version = before["Version"].integer();
@@ -809,6 +811,8 @@ private:
     /// The type of the check of the running version, if the job file was generated again.
     std::string running_check_;
     std::optional<DeployedVersion> registered_;
+    /// The registered version's services are healthy, so it stays even if a last step fails.
+    bool is_released_{false};
 };
 
 Result<int> run_deploy(Context& context) {

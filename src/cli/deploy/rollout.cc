@@ -20,9 +20,25 @@ constexpr int kTaskLogBytesRead = 32 << 10;
 /// The output of a program that has not responded for this long is shown, and one that has returned
 /// status 500 throughout has failed.
 constexpr Duration kSlowStartPeriod = seconds(60);
+/// How long a step may take to start, or to use up its restarts, once the services are healthy.
+constexpr Duration kLastStepsAwaitedFor = minutes(5);
 
 bool is_wanted_and_runs(Doc alloc) {
     return alloc["ClientStatus"].text() == "running" && alloc["DesiredStatus"].text() == "run";
+}
+
+/// Returns true for the latest attempt of a step that has not succeeded, and whose health no
+/// deployment judges.
+bool is_unfinished_step(Doc alloc) {
+    return alloc["DeploymentStatus"].is_null() && alloc["NextAllocation"].text().empty() &&
+           alloc["DesiredStatus"].text() == "run" && alloc["ClientStatus"].text() != "complete";
+}
+
+bool has_pending_task(Doc alloc) {
+    return alloc["ClientStatus"].text() == "pending" ||
+           std::ranges::any_of(alloc["TaskStates"].map(), [](const auto& task) {
+               return Doc(task.second)["State"].text() == "pending";
+           });
 }
 
 std::string why_unplaced(Doc groups) {
@@ -90,7 +106,71 @@ public:
         }
     }
 
+    Result<void> follow_last_steps() {
+        while (true) {
+            const auto steps = open_steps();
+            if (!steps) {
+                return {};
+            }
+            const std::string& open = *steps;
+            NL_TRY_VOID(read_state());
+            const std::string status = Doc(deployment_)["Status"].text_or("successful");
+            if (Doc(job_)["Type"].text() != "service" || status != "successful") {
+                return {};
+            }
+            bool is_starting = false;
+            for (const Doc alloc : allocs_) {
+                if (!is_unfinished_step(alloc)) {
+                    continue;
+                }
+                if (const std::string problem = problem_of(alloc); !problem.empty()) {
+                    return failure("the services are healthy, but {}", problem);
+                }
+                is_starting = is_starting || has_pending_task(alloc);
+            }
+            if (open.empty()) {
+                return {};
+            }
+            if (now() - begun_ > kLastStepsAwaitedFor) {
+                return failure(
+                    "the services are healthy, but {} has not started. More: nomad-lite explain {}",
+                    open,
+                    deployed_.job
+                );
+            }
+            // A long step, such as an import, is not awaited to its end.
+            if (has_lasted("steps " + open, !is_starting, kRolloutGracePeriod)) {
+                print_progress(
+                    context_,
+                    fmt::format(
+                        "Not finished yet: {}. More: nomad-lite job status {}", open, deployed_.job
+                    )
+                );
+                return {};
+            }
+            context_.env().sleep(kRolloutPollInterval);
+        }
+    }
+
 private:
+    /// Returns the names of the version's workflow steps that have not ended, or nothing if the job
+    /// is not a workflow.
+    std::optional<std::string> open_steps() {
+        const Query query{{"version", std::to_string(deployed_.version)}};
+        const auto run = api_.get({"job", deployed_.job, "run"}, query);
+        if (!run) {
+            return std::nullopt;
+        }
+        std::vector<std::string> names;
+        for (const Doc step : Doc(*run)["Steps"].list()) {
+            const std::string state = step["State"].text();
+            if (state == "waiting" || state == "running" || state == "retrying") {
+                names.push_back(step["Name"].text());
+            }
+        }
+        return fmt::format("{}", fmt::join(names, ", "));
+    }
+
     WallTime now() const { return context_.env().now(); }
 
     /// Returns true if the condition `what` has been continuously true for `time`. `holds` is its
@@ -613,6 +693,12 @@ Result<void> follow_version(
     const Context& context, Api& api, const JobFile& file, const DeployedVersion& deployed
 ) {
     return VersionFollower(context, api, file, deployed).follow();
+}
+
+Result<void> follow_last_steps(
+    const Context& context, Api& api, const JobFile& file, const DeployedVersion& deployed
+) {
+    return VersionFollower(context, api, file, deployed).follow_last_steps();
 }
 
 }  // namespace nl::cli

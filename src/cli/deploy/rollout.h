@@ -36,4 +36,10 @@ Result<void> follow_version(
     const Context& context, Api& api, const JobFile& file, const DeployedVersion& deployed
 );
 
+/// Waits for the steps that no service depends on, such as one that seeds a database. Call it after
+/// follow_version. Errors: a step failed; the version keeps running.
+Result<void> follow_last_steps(
+    const Context& context, Api& api, const JobFile& file, const DeployedVersion& deployed
+);
+
 }  // namespace nl::cli

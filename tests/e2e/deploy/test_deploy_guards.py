@@ -207,3 +207,17 @@ def test_a_one_off_command_gets_the_jobs_volume_and_not_another_of_that_name(tmp
         api.wait_allocs("db", lambda allocs: allocs[0]["ClientStatus"] == "complete")
         server.cli("job", "run-once", "db", "/bin/true")
         assert [one["NodeID"] for one in api.get("/v1/allocations")] == [one["ID"] for one in nodes if one["NodeClass"] == "large"] * 2
+
+
+def test_a_step_that_nothing_depends_on_is_awaited(agent, tmp_path):
+    def project(seed):
+        task = 'task "%s" {\ndriver = "raw_exec"\nconfig {\ncommand = "/bin/sh"\nargs = ["-c", "%s"]\n}\n}\n'
+        return write(tmp_path / "seeded", {"seeded.nomad.hcl": (
+            'job "seeded" {\ngroup "app" {\nupdate {\nmin_healthy_time = "1s"\n}\n' + task % ("app", "exec sleep 600") + "}\n"
+            'group "seed" {\ntype = "batch"\nafter = ["app"]\nrestart {\nattempts = 0\nmode = "fail"\n}\n' + task % ("seed", seed) + "}\n}\n")})
+
+    deploy(agent, project(f"sleep 1; touch {tmp_path}/done"))
+    assert (tmp_path / "done").exists()
+    failed = deploy(agent, project("echo no bucket; exit 3"), check=False)
+    assert failed.returncode == 1 and "no bucket" in failed.stderr and "the services are healthy, but task seed failed" in failed.stderr
+    agent.cli("job", "stop", "-purge", "-detach", "seeded")
