@@ -128,8 +128,20 @@ Outcome with_entries(
                     return one.run != newest;
                 });
             }
+            // A resumed run may have stored nothing. Of an earlier one, only the reused items
+            // count.
+            const model::Run* record = c.state.run(requested.record);
+            if (record != nullptr && !reused.empty() && requested.run.empty()) {
+                std::erase_if(entries, [&](const model::OutputEntry& one) {
+                    const model::RunStep* step = c.state.run_step(record->id, one.step);
+                    return step != nullptr && !step->reused.empty() &&
+                           !model::output_run_is(one.run, fmt::to_string(record->job_version));
+                });
+            }
             std::erase_if(reused, [&](const model::OutputEntry& one) {
-                return !entries.empty() && one.run == entries.back().run;
+                const auto [first, last] =
+                    std::ranges::equal_range(entries, one.step, {}, &model::OutputEntry::step);
+                return first != last && first->run == one.run;
             });
             entries.insert(entries.begin(), reused.begin(), reused.end());
             return then(c, requested.prefix, std::move(entries));

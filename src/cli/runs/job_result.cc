@@ -4,6 +4,7 @@
 #include "cli/follow/monitor.h"
 #include "cli/output/tables.h"
 #include "model/allocation/allocation.h"
+#include "model/runs/gang.h"
 #include "model/runs/run.h"
 
 #include <algorithm>
@@ -222,8 +223,15 @@ Result<int> wait_for_result(
     const auto last = last_of_each_name(Doc(allocations).list());
     std::int64_t worst = last.empty() ? 1 : 0;
     for (const auto& [name, alloc] : last) {
+        // Sidecars, and the tasks beside a leader, are stopped when the work is done.
+        const bool has_succeeded =
+            alloc["ClientStatus"].text() == "complete" && alloc["ClientDescription"].text() != model::kOutOfTime &&
+            (alloc["DesiredStatus"].text() == "run" || alloc["DesiredDescription"].text() == model::kStoppedByGangLeader);
         for (const auto& [task, state] : alloc["TaskStates"].map()) {
             run.print(alloc, task, state);
+            if (has_succeeded) {
+                continue;
+            }
             const std::int64_t otherwise = Doc(state)["Failed"].flag() ? 1 : 0;
             worst = std::max(worst, std::max(exit_code(Doc(state)).value_or(otherwise), otherwise));
         }
@@ -231,7 +239,7 @@ Result<int> wait_for_result(
             alloc["ClientDescription"].text() == model::kOutOfTime) {
             worst = std::max<std::int64_t>(worst, 1);
         }
-        if (was_interrupted(alloc)) {
+        if (was_interrupted(alloc) && !has_succeeded) {
             context.ui().error(fmt::format(
                 "Allocation {} was stopped before it finished: {}",
                 short_id(alloc["ID"].text(), IdLength::Short),

@@ -153,6 +153,7 @@ std::vector<Doc> ResultCollector::download_remaining(const Value::List& items) {
     const Listing listing = listed.value_or(Listing());
     std::vector<std::pair<Doc, const Value::List*>> found;
     std::vector<Doc> missing;
+    has_failed_download_ = false;
     for (const Doc item : items) {
         const std::int64_t index = item["Index"].integer();
         if (item["Outcome"].text() != "succeeded" || complete_.contains(index)) {
@@ -171,6 +172,7 @@ std::vector<Doc> ResultCollector::download_remaining(const Value::List& items) {
         if (const auto done = download(item["Index"].integer(), *files, item["Reused"].flag());
             !done) {
             problem_ = done.error().message;
+            has_failed_download_ = true;
             missing.push_back(item);
         }
     }
@@ -197,7 +199,10 @@ bool ResultCollector::finish(const Value::List& items) {
         return true;
     }
     // The command that first ran an item has downloaded its results, or has reported them missing.
-    const auto is_reused = [](Doc item) { return item["Reused"].flag(); };
+    // So only a failure to download what is still stored counts against this one.
+    const auto is_reused = [this](Doc item) {
+        return item["Reused"].flag() && !has_failed_download_;
+    };
     std::vector<Doc> missing = download_remaining(items);
     for (int pass = 1; pass < kResultFinalPasses && !std::ranges::all_of(missing, is_reused);
          ++pass) {

@@ -54,6 +54,7 @@ private:
     /// The symlinks that matched a pattern, but that the nodes could not store.
     std::set<std::string> omitted_;
     std::string problem_;
+    bool has_failed_download_{};
     bool is_incomplete_{};
 };
 

@@ -115,7 +115,9 @@ void note_progress(ChangeProgress& progress, Doc alloc, std::int64_t index) {
     const bool waits = !rollout["Waiting"].is_null();
     const bool is_judged = !rollout["Healthy"].is_null();
     progress.has_live = true;
-    progress.awaits_result = progress.awaits_result || replacement["Pending"].flag();
+    // A drain may wait for room until its deadline, and holds the change back meanwhile.
+    const bool is_drained = replacement["Owner"].text() == "drain";
+    progress.awaits_result |= replacement["Pending"].flag() && !is_drained;
     if (waits && !replacement["Failure"].is_null() &&
         replacement["Content"].text() == rollout["Waiting"].text()) {
         if (replacement["FailedIndex"].integer() <= index) {
@@ -135,7 +137,8 @@ void note_progress(ChangeProgress& progress, Doc alloc, std::int64_t index) {
                (!is_judged &&
                 (!rollout["Taken"].is_null() || alloc["CreateIndex"].integer() > index))) {
         progress.is_open = true;
-        progress.is_moving |= !waits || rollout["Turn"].text() == rollout["Waiting"].text();
+        progress.is_moving |=
+            !is_drained && (!waits || rollout["Turn"].text() == rollout["Waiting"].text());
     }
 }
 
@@ -261,8 +264,8 @@ private:
         }
         if (held_for_ == kRolloutHeldAfter) {
             context_.ui().warn(fmt::format(
-                "The rollout waits for a deployment, or for unavailable instances. To see which: "
-                "{} job status {}",
+                "The rollout waits for a deployment, a drain or unavailable instances. To see "
+                "which: {} job status {}",
                 context_.program(),
                 id_
             ));

@@ -62,8 +62,9 @@ public:
             const std::string restart = restart_of(*steps_[i].service);
             steps_[i].restarts = is_one_of(restart, kAlways);
             const bool is_task = is_one_of(restart, kNever) && !is_served(i);
-            // A service group would be restarted after its only task has exited.
-            steps_[i].ends = steps_[i].ends || (draft_.spread && is_task);
+            // With -spread, a service group restarts its task after any exit. Otherwise such a
+            // container may also be a worker that never ends, which an update has to replace.
+            steps_[i].ends = steps_[i].ends || (draft_.is_swarm && is_task);
             serves = serves || !(steps_[i].ends || is_task);
         }
         if (!serves) {

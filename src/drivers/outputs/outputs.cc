@@ -374,7 +374,10 @@ Result<void> Outputs::fetch(
             source.result.empty()
                 ? source.run.empty() || one.run == source.run
                 : model::output_run_is(one.run, source.result) && one.run < source.run;
-        return one.step != source.step || one.name == model::kOutputSummary || !is_of_run;
+        // A summary shows which run has resumed the step, even if its items wrote no files.
+        const bool is_needless = one.name == model::kOutputSummary && attempts.empty();
+        return one.step != source.step || is_needless || !is_of_run ||
+               attempts.ends_with(model::kNoOtherAttempts);
     });
     if (!found.empty()) {
         // The entries are sorted by run.
@@ -383,11 +386,13 @@ Result<void> Outputs::fetch(
     }
     const std::string own_run = found.empty() ? "" : found.back().run;
     std::ranges::copy_if(reused, std::back_inserter(found), [&](const model::OutputEntry& one) {
-        return one.run != own_run && one.name != model::kOutputSummary;
+        return one.run != own_run;
     });
     std::erase_if(found, [&](const model::OutputEntry& one) {
-        return !source.pattern.empty() && !model::output_matches(source.pattern, one.name) &&
-               !model::output_matches(source.pattern, model::output_short_name(one.name));
+        const bool is_wanted =
+            source.pattern.empty() || model::output_matches(source.pattern, one.name) ||
+            model::output_matches(source.pattern, model::output_short_name(one.name));
+        return !is_wanted || one.name == model::kOutputSummary;
     });
     if (found.empty()) {
         return fail(

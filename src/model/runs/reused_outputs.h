@@ -16,6 +16,9 @@ namespace nl::model {
 /// contains a slash, which the other keys cannot.
 inline constexpr std::string_view kReusedOutputsKey = "reused/";
 
+/// Ends a list of attempts if the run has executed no other item of the step, and so has no files.
+inline constexpr char kNoOtherAttempts = '.';
+
 /// Returns a compact list of the items' attempts.
 std::string reused_attempts(std::span<const ReusedItem> items);
 

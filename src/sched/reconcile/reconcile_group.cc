@@ -1,5 +1,6 @@
 // Reconciles one group: decides which allocations are kept, replaced and newly placed.
 
+#include "model/job/restart_modes.h"
 #include "model/runs/steps.h"
 #include "sched/reconcile/reconciler.h"
 #include "sched/reconcile/update_kind.h"
@@ -229,19 +230,27 @@ void Reconciler::roll_out(GroupPass& pass) {
     }
 }
 
+bool Reconciler::place_vacant(GroupPass& pass, std::uint32_t index) {
+    const model::Job* version = pass.versions.version_for(index, nullptr);
+    const auto has_succeeded = [&](const Alloc* alloc) {
+        return alloc->name_index == index && alloc->client == AllocClientStatus::Complete &&
+               alloc->desired == AllocDesiredStatus::Run && same_version(*alloc, *version);
+    };
+    if (version != in_.job && model::runs_until_success(*find_group(*version, pass.group.name)) &&
+        std::ranges::any_of(pass.all, has_succeeded)) {
+        return false;
+    }
+    place(pass.changes, {.group = pass.group.name, .name_index = index, .job = version});
+    ++pass.changes.counts.place;
+    return true;
+}
+
 std::size_t Reconciler::place_missing(GroupPass& pass, std::size_t limit) {
     GroupChanges& changes = pass.changes;
     changes.place.reserve(changes.place.size() + std::min(pass.places.vacant(), limit));
     const auto fill = [&](std::uint32_t index) {
-        if (limit > 0 && pass.places.claim(index)) {
+        if (limit > 0 && pass.places.claim(index) && place_vacant(pass, index)) {
             --limit;
-            place(
-                changes,
-                {.group = pass.group.name,
-                 .name_index = index,
-                 .job = pass.versions.version_for(index, nullptr)}
-            );
-            ++changes.counts.place;
         }
     };
     for (const Alloc* alloc : pass.all) {

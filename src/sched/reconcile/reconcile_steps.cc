@@ -118,7 +118,6 @@ bool Reconciler::hold_work(const model::TaskGroup& group, const Allocs& all) {
 }
 
 void Reconciler::keep_serving(GroupPass& pass) {
-    const model::TaskGroup& group = pass.group;
     GroupChanges& changes = pass.changes;
     Sorted& sorted = pass.sorted;
     const Allocs successors = take_successors(pass);
@@ -153,8 +152,7 @@ void Reconciler::keep_serving(GroupPass& pass) {
     place_successors(pass, successors);
     for (std::uint32_t index = 0; pass.places.vacant() > 0; ++index) {
         if (pass.places.claim(index)) {
-            const model::Job* version = pass.versions.version_for(index, nullptr);
-            replace({.group = group.name, .name_index = index, .job = version});
+            place_vacant(pass, index);
         }
     }
 }

@@ -136,6 +136,8 @@ private:
     void roll_out(GroupPass& pass);
     /// Returns what is left of `limit`.
     std::size_t place_missing(GroupPass& pass, std::size_t limit);
+    /// Places a vacant instance, unless it would repeat an earlier version that has succeeded there.
+    bool place_vacant(GroupPass& pass, std::uint32_t index);
     /// `limit` counts only for a group that is updated in steps.
     void replace_outdated(GroupPass& pass, std::size_t limit);
     bool has_failed() const {

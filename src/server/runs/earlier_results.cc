@@ -85,7 +85,7 @@ const model::RunStep* earlier_result(
     }
     // With another count or other inputs, only single items keep their results.
     const bool has_same_items = same->count == group.count && same->each == group.each;
-    const bool has_same_work = may_be_same(*same, group) ||
+    const bool has_same_work = (may_be_same(*same, group) && before->meta == job.meta) ||
                                state::work_hash(*before, *same) == state::work_hash(job, group);
     return has_same_items && has_same_work ? result : nullptr;
 }

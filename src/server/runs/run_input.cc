@@ -129,8 +129,12 @@ void locate_input_files(
                 continue;
             }
             if (node->attributes.contains(kReusedOutputsAttribute)) {
+                std::string attempts = model::reused_attempts(step->reused);
+                if (std::ssize(step->reused) == step->count) {
+                    attempts += model::kNoOtherAttempts;
+                }
                 pushed.alloc.run_outputs[fmt::format("{}{}", model::kReusedOutputsKey, path)] =
-                    model::reused_attempts(step->reused);
+                    std::move(attempts);
             } else if (pushed.job != 0 && has_files_in_several_runs(snapshot, *step)) {
                 changes.jobs.push_back(with_failing_artifact(
                     *changes.jobs.at(pushed.job - 1), artifact.getter_source, path

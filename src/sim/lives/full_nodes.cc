@@ -39,11 +39,13 @@ bool has_named_wait(const state::Snapshot& snapshot, const model::Deployment& de
     const model::JobSummary* summary =
         snapshot.job_summary(deployment.namespace_, deployment.job_id);
     const bool is_system = snapshot.job(deployment.namespace_, deployment.job_id)->type == "system";
+    // As in Nomad, a deployment also waits for the groups that it does not update in steps.
+    const bool lacks_room =
+        !is_system && std::ranges::any_of(summary->summary, [](const auto& entry) {
+            return entry.second.queued > 0;
+        });
     return std::ranges::any_of(deployment.task_groups, [&](const auto& entry) {
         const model::DeploymentState& group = entry.second;
-        const auto counts = summary->summary.find(entry.first);
-        const bool lacks_room =
-            !is_system && counts != summary->summary.end() && counts->second.queued > 0;
         const bool has_deadline = group.progress_deadline.ns > 0 &&
                                   group.healthy_allocs < group.desired_total &&
                                   !group.require_progress_by.is_zero();

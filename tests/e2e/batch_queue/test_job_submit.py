@@ -131,6 +131,15 @@ def test_failed_inputs_are_listed_and_results_do_not_overwrite_each_other(agent,
     assert sorted(a["Name"][-3:] for a in allocs(agent, arguments[-1])) == ["[0]", "[1]", "[1]", "[2]"]
 
 
+def test_a_resumed_job_fails_if_earlier_results_cannot_be_written(agent, tmp_path):
+    write(tmp_path, {"work/a.in": "", "work/b.in": "", "to/a.in.out/taken": ""})
+    line = f"[ {{}} = a.in -o -e {tmp_path}/go ] && touch {{}}.out"
+    first = submit(agent, "-wait", "-driver", "raw_exec", "-upload", "work", "-each", "*.in", "-collect", "*.out", "-memory", "50M", line, cwd=tmp_path)
+    (tmp_path / "go").touch()
+    again = submit(agent, "-wait", "-to", "to", "-resume", advised(first.stderr, "-resume")[-1], cwd=tmp_path)
+    assert again.returncode == 1 and "Cannot download the results of a.in" in again.stderr, again.stderr
+
+
 def test_symlinks_that_cannot_be_collected_are_named(agent, tmp_path):
     line = "mkdir out; echo 1 > out/a; ln -s a out/inside; ln -s /etc/passwd out/outside; ln -s .. out/up"
     done = submit(agent, "-wait", "-collect", "out", "-memory", "50M", line, cwd=tmp_path)

@@ -218,6 +218,6 @@ def test_a_step_that_nothing_depends_on_is_awaited(agent, tmp_path):
 
     deploy(agent, project(f"sleep 1; touch {tmp_path}/done"))
     assert (tmp_path / "done").exists()
-    failed = deploy(agent, project("echo no bucket; exit 3"), check=False)
-    assert failed.returncode == 1 and "no bucket" in failed.stderr and "the services are healthy, but task seed failed" in failed.stderr
+    failed = deploy(agent, project("echo no bucket; exit 3"), code=1)
+    assert "no bucket" in failed.stderr and "task seed failed" in failed.stderr
     agent.cli("job", "stop", "-purge", "-detach", "seeded")

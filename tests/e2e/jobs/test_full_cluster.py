@@ -122,6 +122,21 @@ def test_a_static_port_moves_to_a_group_that_its_holder_waits_for():
         assert [a["JobVersion"] for a in running(api.get("/v1/job/shop/allocations"))] == [1, 1]
 
 
+def test_a_task_that_has_succeeded_does_not_run_again_while_its_next_version_waits(tmp_path):
+    def shop(release):
+        app = service("shop", 32, {"Env": {"RELEASE": release}}, Name="app", Update={"MinHealthyTime": 3 * S})
+        seed = service("shop", 32, {"Config": {"command": "/bin/sh", "args": ["-c", f"echo {release} >> {tmp_path}/runs"]}}, Name="seed",
+                       Update={"MinHealthyTime": S}, After=[{"Name": "app"}], RestartPolicy={"Mode": "until_success"})
+        return {"Job": {"ID": "shop", "TaskGroups": app["TaskGroups"] + seed["TaskGroups"]}}
+
+    with Cluster() as cluster:
+        api = cluster.ready().api()
+        for version, release in enumerate(("old", "new")):
+            api.put("/v1/jobs", shop(release))
+            api.wait("the deployment", "/v1/job/shop/deployment", lambda d, v=version: d and (d["JobVersion"], d["Status"]) == (v, "successful"))
+        assert (tmp_path / "runs").read_text().split() == ["old", "new"]
+
+
 def test_a_gang_fails_when_a_group_exceeds_its_time_limit():
     with Cluster() as cluster:
         agent = cluster.ready()

@@ -66,6 +66,25 @@ def test_a_resumed_array_runs_only_its_failures_and_keeps_all_files(agent, tmp_p
     assert sorted(file.read_text() for file in (tmp_path / "files").rglob("out")) == ["a\n", "b\n", "c\n"]
 
 
+def test_a_resumed_run_hands_out_nothing_of_a_removed_input_or_of_other_metadata(agent, tmp_path):
+    def run(inputs, day, **more):
+        work = group("echo $NOMAD_EACH $NOMAD_META_day > $NOMAD_ALLOC_DIR/out", Each=inputs, Output=["alloc/out"])
+        submit(agent, "trimmed", work, group("false", name="last", After=[{"Name": "g"}]), Meta={"day": day}, **more)
+        ended(agent, "trimmed")
+
+    run(["a", "corrupt"], "mon")
+    run(["a"], "mon", resume=True)
+    files = {"Artifacts": [{"GetterSource": "from::job.trimmed/g/out", "RelativeDest": "local/in"}]}
+    submit(agent, "reader", group(f"cat $NOMAD_TASK_DIR/in/*/out > {tmp_path}/all", task=files))
+    ended(agent, "reader")
+    assert (tmp_path / "all").read_text() == "a mon\n"
+    agent.cli("job", "outputs", "-to", str(tmp_path / "files"), "trimmed", "**/out")
+    assert [file.read_text() for file in (tmp_path / "files").rglob("out")] == ["a mon\n"]
+    run(["a"], "tue", resume=True)
+    assert agent.cli("job", "outputs", "-to", str(tmp_path / "later"), "trimmed", "**/out")
+    assert [file.read_text() for file in (tmp_path / "later").rglob("out")] == ["a tue\n"]
+
+
 @pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY names no older program")
 def test_an_older_node_gets_all_files_of_a_resumed_array_or_none(tmp_path):
     gate = tmp_path / "gate"

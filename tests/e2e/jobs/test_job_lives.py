@@ -317,6 +317,15 @@ def test_dispatch_hands_its_result_back(agent):
     assert "err" in done.stderr
 
 
+def test_a_stopped_sidecar_does_not_fail_a_dispatched_job(agent):
+    def task(name, line, **more):
+        return {"Name": name, "Driver": "raw_exec", "Config": {"command": "/bin/sh", "args": ["-c", line]}, **more}
+
+    tasks = [task("work", "true"), task("helper", "exec sleep 600", Lifecycle={"Hook": "prestart", "Sidecar": True})]
+    register(agent.api(), {"ID": "helped", "Type": "batch", "ParameterizedJob": {}, "TaskGroups": [{"Name": "g", "Tasks": tasks}]})
+    assert agent.cli("job", "dispatch", "-wait", "helped", check=False).returncode == 0
+
+
 def test_dispatched_children_wait_for_their_turn(agent):
     api = agent.api()
     job = script(example(api, "dispatch"), "while ! test -e $NOMAD_META_who; do sleep 0.05; done")
