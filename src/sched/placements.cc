@@ -54,6 +54,8 @@ public:
         for (const auto& [name, group] : changes.groups) {
             for (const ExistingAlloc* alloc : group.in_place) {
                 assembly_.update_in_place(*alloc, name, group.in_deployment);
+                // Its health is judged again, so a drain cannot count on it meanwhile.
+                disrupted_[name] += group.in_deployment && alloc->healthy.value_or(false) ? 1 : 0;
             }
             std::int64_t left = std::ssize(group.place);
             for (const PlaceRequest& request : group.place) {

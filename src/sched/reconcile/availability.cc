@@ -49,13 +49,16 @@ bool is_available_alloc(
     const auto& rollout = alloc.details().rollout;
     if (rollout) {
         // A check that was changed in place is newer than the rollout's result.
+        const bool is_judged_again = !alloc.healthy().has_value() &&
+                                     alloc.create_index() < alloc.job().job_modify_index &&
+                                     awaits_deployment_health(snapshot, alloc);
         const bool fails_changed_check =
             !alloc.healthy().value_or(!awaits_deployment_health(snapshot, alloc)) &&
             std::ranges::any_of(snapshot.services_of_alloc(alloc.id()), [](const auto& service) {
                 return service.unhealthy;
             });
         // There is no time-based fallback, because reports may be late and clocks may jump.
-        return rollout->healthy.value_or(false) && !model::has_turn(*rollout) &&
+        return rollout->healthy.value_or(false) && !model::has_turn(*rollout) && !is_judged_again &&
                !fails_changed_check;
     }
     const bool takes_turns = std::ranges::any_of(group.tasks, model::uses_rollout_mode);

@@ -317,6 +317,11 @@ void Reconciler::keep_best(GroupPass& pass, Allocs& allocs) {
         if (a->name_index != b->name_index) {
             return a->name_index < b->name_index;
         }
+        // A failed instance of a service must not displace a live one, whatever their versions.
+        const auto failed = [](const Alloc& x) { return x.client == AllocClientStatus::Failed; };
+        if (!batch_ && failed(*a) != failed(*b)) {
+            return failed(*b);
+        }
         const bool a_current = same_version(*a, *in_.job);
         const bool b_current = same_version(*b, *in_.job);
         if (a_current != b_current) {

@@ -475,7 +475,8 @@ private:
         }
         const bool may_have_failed = job_.version > 0 && seen_.states.kind == Kind::Service;
         const auto* failed = may_have_failed ? failed_release(state_, job_, now_) : nullptr;
-        if (failed != nullptr && (failed->job_version != job_.version || older_live_ > 0)) {
+        const bool still_matters = older_live_ > 0 || seen_.states.checks == Checks::AllFail;
+        if (failed != nullptr && (failed->job_version != job_.version || still_matters)) {
             const bool went_back = failed->job_version != job_.version;
             seen_.states.release = went_back ? Release::RolledBack : Release::Failed;
             seen_.release = failure_of(state_, *failed);

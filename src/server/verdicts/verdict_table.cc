@@ -85,6 +85,8 @@ constexpr JobRule kJobRules[] = {
     // Active failures.
     {{.tasks = {Tasks::Failing}},
      {"task-fails", "failing", "{share} failed: {what}", "{hint}", Source::Tasks}},
+    {{.checks = {Checks::AllFail}, .release = {Release::Failed}},
+     {"check-fails", "unhealthy", "{what}", "{hint} The last update failed. Run a corrected version, or go back: nomad-lite job rollback{namespace} {job}", Source::Checks}},
     {{.checks = {Checks::AllFail}},
      {"check-fails", "unhealthy", "{what}", "{hint}", Source::Checks}},
     {{.tasks = {Tasks::CanaryFailing}},

@@ -53,6 +53,9 @@ public:
 
     LifeOutcome run() {
         set_up();
+        cluster().watch = [this](const state::Snapshot& snapshot) {
+            note_homeless_stops(snapshot);
+        };
         life_.begin_faults();
         is_faulty_ = true;
         for (int step = 0; step < kInstanceSteps && life_.good(); ++step) {
@@ -490,6 +493,29 @@ private:
                });
     }
 
+    /// Returns true if the allocation's node drains, and no other one is large enough for it.
+    static bool is_homeless(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+        const auto is_other_home = [&](const model::Node& node) {
+            const auto& reserved = node.reserved_resources;
+            const std::int64_t size_mb =
+                node.node_resources->memory->memory_mb -
+                (reserved && reserved->memory ? reserved->memory->memory_mb : 0);
+            return node.id != alloc.node_id() && !node.drain_strategy &&
+                   size_mb >= alloc.takes().memory_mb;
+        };
+        const model::Node* node = snapshot.node(alloc.node_id());
+        return node != nullptr && node->drain_strategy &&
+               std::ranges::none_of(snapshot.nodes(), is_other_home);
+    }
+
+    void note_homeless_stops(const state::Snapshot& snapshot) {
+        for (const state::AllocView alloc : snapshot.allocs_of_job("default", kWebJob)) {
+            if (alloc.server_terminal() && is_homeless(snapshot, alloc)) {
+                told_while_homeless_.insert(alloc.id());
+            }
+        }
+    }
+
     /// Without node faults, only an update may take an instance of "web" away, and never the last.
     void check_availability(const client::TaskId& stopping) {
         if (faults_.node_loss || !names_.at(stopping.alloc).starts_with(kWebJob)) {
@@ -505,17 +531,10 @@ private:
                                    record->order == model::ReplacementOrder::StopFirst;
         const bool stops_first =
             faults_.full_nodes && (is_planned_so || is_rollback_without_room(snapshot));
-        // A drain also stops what no other node could run.
-        const auto is_other_home = [&](const model::Node& node) {
-            const auto& reserved = node.reserved_resources;
-            const std::int64_t size_mb =
-                node.node_resources->memory->memory_mb -
-                (reserved && reserved->memory ? reserved->memory->memory_mb : 0);
-            return node.id != alloc->node_id() && !node.drain_strategy &&
-                   size_mb >= alloc->takes().memory_mb;
-        };
-        const bool has_no_home = alloc && snapshot.node(alloc->node_id())->drain_strategy &&
-                                 std::ranges::none_of(snapshot.nodes(), is_other_home);
+        // A drain also stops what no other node could run. Nodes may have grown since it decided
+        // so.
+        const bool has_no_home =
+            alloc && (is_homeless(snapshot, *alloc) || told_while_homeless_.contains(alloc->id()));
         const std::int64_t promised = std::max<std::int64_t>(
             web_.task_groups[0].count - 1, stops_first || has_no_home ? 0 : 1
         );
@@ -578,6 +597,7 @@ private:
     model::Job web_;
     OnNodeLoss on_node_loss_{};
     std::optional<Uuid> drained_;
+    std::set<Uuid> told_while_homeless_;
     std::map<Uuid, Harm> harms_;
     Bytes saved_;
     Instant restored_at_;

@@ -90,6 +90,12 @@ TEST(JobLife, EveryWaitEndsOrIsNamedOnFullNodes) {
     EXPECT_EQ(run_groups(1230033, faults).violation, "");
     // A drain waits for instances that keep crashing while they start.
     EXPECT_EQ(run_disruptions(1250067, faults).violation, "");
+    // The status of a failed update whose checks all fail names the way back.
+    EXPECT_EQ(run_instances(1270041, faults).violation, "");
+    // A drain must not count on an instance whose check has just changed in place.
+    EXPECT_EQ(run_instances(1280228, faults).violation, "");
+    // A failed allocation must not displace its running successor.
+    EXPECT_EQ(run_instances(1280380, faults).violation, "");
     // A repeated edit is a rollback.
     EXPECT_EQ(run_instances(1250024, faults).violation, "");
 }
