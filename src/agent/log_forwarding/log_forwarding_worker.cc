@@ -377,6 +377,11 @@ void LogWorker::look_at(Tracked& one, std::vector<Uuid>& rotated) {
         look_in("", one);
     } else {
         one.is_kept = options_.catalog->is_kept(one.alloc);
+        if (one.is_kept) {
+            for (Stream& stream : one.streams) {
+                stream.cursor.stop_holding_files();
+            }
+        }
         const bool turned = options_.catalog->with_dir(one.alloc, [&](const std::string& dir) {
             // Add the watch first, so that no write is missed.
             watch(one, dir);

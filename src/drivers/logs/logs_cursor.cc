@@ -294,6 +294,11 @@ std::vector<LogLine> LogCursor::read(
     return out;
 }
 
+void LogCursor::stop_holding_files() {
+    held_.reset();
+    open_ = nullptr;
+}
+
 void LogCursor::advance(LogPosition to) {
     at_ = std::max(at_, to);
     while (marks_.size() > 1 && marks_.front().end <= at_) {

@@ -88,6 +88,8 @@ public:
         const std::string& alloc_dir, std::size_t max_bytes, std::size_t line_bytes, bool ended
     );
     void advance(LogPosition to);
+    /// Keeps no file open from now on, which leaves the limit to streams that are still written.
+    void stop_holding_files();
 
     const std::string& stream() const { return stream_; }
     LogPosition at() const { return at_; }
