@@ -184,13 +184,14 @@ void Reconciler::place_canaries(GroupPass& pass) {
         taken.insert(canary->name_index);
     }
     // A canary takes the name of the allocation that its promotion will replace. Any further ones
-    // take the lowest free names.
+    // take the lowest free names. A name beyond a lowered count would not survive the promotion.
     auto outdated = pass.destructive.begin();
     std::uint32_t lowest = 0;
     for (auto missing = group.update->canary - std::ssize(pass.canaries); missing > 0;) {
-        const std::uint32_t index =
-            outdated != pass.destructive.end() ? (*outdated++)->name_index : lowest++;
-        if (taken.insert(index).second) {
+        const bool is_outdated = outdated != pass.destructive.end();
+        const std::uint32_t index = is_outdated ? (*outdated++)->name_index : lowest++;
+        const bool is_scaled_away = is_outdated && index >= group.count;
+        if (!is_scaled_away && taken.insert(index).second) {
             place(
                 pass.changes,
                 {.group = group.name, .name_index = index, .canary = true, .job = in_.job}
