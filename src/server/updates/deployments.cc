@@ -1,6 +1,7 @@
 #include "server/updates/deployments.h"
 
 #include "model/allocation/task_event_words.h"
+#include "sched/reconcile/availability.h"
 #include "sched/reconcile/reschedule.h"
 #include "server/nodes/node_evals.h"
 #include "server/updates/rollback.h"
@@ -13,6 +14,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -28,6 +30,8 @@ constexpr Duration kNodeMaySay = seconds(10);
 /// Between two looks at a deployment's allocations, for each that waits for a verdict.
 constexpr Duration kFailingPause = microseconds(200);
 constexpr Duration kWaitingPause = milliseconds(5);
+/// Between two counts of the available allocations of an update that has no step in progress.
+constexpr Duration kAvailabilityCountedAfter = seconds(1);
 /// Evaluations in one command.
 constexpr std::size_t kWokenTogetherMax = 256;
 
@@ -270,6 +274,43 @@ bool scheduler_can_go_on(const model::Job& job, const model::Deployment& d) {
            std::ranges::any_of(d.task_groups, [](const auto& group) {
                return group.second.placed_allocs < group.second.desired_total;
            });
+}
+
+/// Counts the available allocations of a service whose update has further steps and none in
+/// progress. The next step may wait for one that the deployment's own counts do not show: it has
+/// restarted, is outside the deployment, or reports its health for rollouts later.
+std::optional<std::int64_t> available_between_steps(
+    const state::Snapshot& snapshot,
+    const model::Job& job,
+    const model::Deployment& d,
+    WallTime wall
+) {
+    const bool has_steps = std::ranges::any_of(d.task_groups, [](const auto& group) {
+        const model::DeploymentState& s = group.second;
+        return (s.desired_canaries == 0 || s.promoted) && !has_what_it_needs(s);
+    });
+    if (job.type != "service" || job.version == 0 || !has_steps) {
+        return std::nullopt;
+    }
+    std::map<std::string, std::int64_t> available;
+    std::set<std::string> stepping;
+    for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
+        if (alloc.terminal()) {
+            continue;
+        }
+        if (alloc.deployment_id() == d.id && !alloc.healthy().has_value()) {
+            stepping.insert(alloc.task_group());
+        }
+        available[alloc.task_group()] +=
+            sched::is_available_alloc(snapshot, alloc, alloc.group(), wall) ? 1 : 0;
+    }
+    std::optional<std::int64_t> out;
+    for (const auto& [name, state] : d.task_groups) {
+        if (!stepping.contains(name) && !has_what_it_needs(state)) {
+            out = out.value_or(0) + available[name];
+        }
+    }
+    return out;
 }
 
 /// How far the groups of a deployment are, by their counts.
@@ -550,9 +591,16 @@ std::optional<state::Command> Deployments::step(
         command.eval = std::move(eval);
         return state::make_command(command, wall, rng.next());
     }
-    if (healthy != watch.healthy_seen && scheduler_can_go_on(*job, d)) {
+    const auto available = available_between_steps(snapshot, *job, d, wall);
+    if (available) {
+        due = std::min(due, now + kAvailabilityCountedAfter + kFailingPause * *available);
+    }
+    const bool has_news =
+        healthy != watch.healthy_seen || (available && available != watch.available_seen);
+    if (has_news && scheduler_can_go_on(*job, d)) {
         evals.push_back(std::move(eval));
     }
+    watch.available_seen = available;
     watch.healthy_seen = healthy;
     return std::nullopt;
 }

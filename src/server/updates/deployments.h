@@ -72,6 +72,8 @@ private:
         Stage stage;
         /// Healthy allocations when the scheduler was last woken.
         std::int64_t healthy_seen{0};
+        /// Available allocations at the last look, unless a step was in progress.
+        std::optional<std::int64_t> available_seen;
         /// By allocation without a verdict: when its tasks have run for long enough, and when it
         /// must be healthy.
         std::map<Uuid, Deadline> ripe;

@@ -120,6 +120,36 @@ def test_one_that_crashes_keeps_the_others_waiting(agent):
         api.wait("the new page", "/v1/service/greeter", lambda rows: pages(api) == ["goodbye"] * 3, 120)
 
 
+QUICK_UPDATES = """job "quick" {
+  group "g" {
+    count = 2
+    update { min_healthy_time = "100ms" }
+    task "t" {
+      driver = "raw_exec"
+      config {
+        command = "sleep"
+        args    = ["%d"]
+      }
+      template {
+        data        = "unchanged"
+        destination = "local/file"
+        change_mode = "rollout"
+      }
+    }
+  }
+}
+"""
+
+
+def test_an_update_goes_on_when_its_step_is_healthy_for_rollouts_too(agent):
+    """Health for rollouts takes two seconds, so it is reported after the deployment's."""
+    api = agent.api()
+    agent.cli("job", "run", "-", input=QUICK_UPDATES % 1000)
+    api.wait("health", "/v1/job/quick/allocations", lambda allocs: all((one.get("Rollout") or {}).get("Healthy") for one in allocs))
+    agent.cli("job", "run", "-", input=QUICK_UPDATES % 2000)
+    assert [one["JobVersion"] for one in live(api.get("/v1/job/quick/allocations"))] == [1, 1]
+
+
 def all_are(rollouts, healthy):
     """Checks that every instance has applied the change and has the expected result."""
     return all(one.get("Taken") and one.get("Healthy") is healthy and not one.get("Waiting") for one in rollouts)
