@@ -216,6 +216,17 @@ private:
                ended.id().str();
     }
 
+    /// Returns advice if a host volume is what keeps the job from being placed, or "".
+    std::string volume_advice(const PlacementProblem& problem) const {
+        if (problem.cause == FailureCause::VolumeMissing) {
+            return advice_for_unusable_volume(state_, job_);
+        }
+        const bool is_node_full = problem.cause == FailureCause::NoMemory ||
+                                  problem.cause == FailureCause::NoCpu ||
+                                  problem.cause == FailureCause::NoDisk;
+        return is_node_full ? advice_for_full_volume_node(state_, job_, problem.group) : "";
+    }
+
     /// Returns true if nothing but a command will replace the failed allocation.
     bool needs_operator(const AllocView& failed) const {
         const model::Evaluation* retry = state_.eval(failed.details().followup_eval_id);
@@ -387,10 +398,7 @@ private:
                     "Stop or limit the jobs that are ahead of it, or add capacity. To list them: "
                     "nomad-lite queue jobs -namespace '*'."
                 };
-            } else if (std::string advice = problem.cause == FailureCause::VolumeMissing
-                                                ? advice_for_unusable_volume(state_, job_)
-                                                : "";
-                       !advice.empty()) {
+            } else if (std::string advice = volume_advice(problem); !advice.empty()) {
                 seen_.room.hint.help = "{argument}";
                 seen_.room.hint.argument = std::move(advice);
             } else if (problem.cause == FailureCause::DataOnNode) {

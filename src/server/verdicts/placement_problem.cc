@@ -163,7 +163,7 @@ PlacementProblem placement_problem(
         job.task_groups.size() > 1 ? fmt::format(" (group \"{}\")", group) : "",
         obstacles(metric)
     );
-    return {std::move(message), cause_of_placement(metric)};
+    return {.message = std::move(message), .cause = cause_of_placement(metric), .group = group};
 }
 
 }  // namespace nl::server::verdicts

@@ -22,6 +22,8 @@ struct PlacementProblem {
     bool is_overdue{false};
     /// When the result may change through time alone. Zero means never.
     WallTime until{};
+    /// The group that cannot be placed, if one is known.
+    std::string group{};
 };
 
 /// Summarizes why the job's allocations cannot be placed. `has_none` means that the job should run

@@ -279,4 +279,35 @@ std::string advice_for_unusable_volume(const state::Snapshot& snapshot, const mo
                : "";
 }
 
+std::string advice_for_full_volume_node(
+    const state::Snapshot& snapshot, const model::Job& job, std::string_view group
+) {
+    const auto found = std::ranges::find(job.task_groups, group, &model::TaskGroup::name);
+    if (found == job.task_groups.end()) {
+        return "";
+    }
+    for (const auto& [label, request] : found->volumes) {
+        std::vector<const model::HostVolume*> volumes;
+        for (const model::HostVolume& volume : snapshot.host_volumes(job.namespace_)) {
+            if (request.type == "host" && requests_host_volume(request, volume.name)) {
+                volumes.push_back(&volume);
+            }
+        }
+        const model::Node* node = volumes.size() == 1 && check_movable_kind(*volumes[0])
+                                      ? node_with_id(snapshot, volumes[0]->node_id)
+                                      : nullptr;
+        if (node != nullptr) {
+            return fmt::format(
+                "The volume \"{}\" ties it to node \"{}\". Request less, stop another job there, "
+                "or move the volume (add a node if no other has room): nomad-lite volume move {} "
+                "NODE",
+                volumes[0]->name,
+                node->name,
+                volume_arguments(*volumes[0])
+            );
+        }
+    }
+    return "";
+}
+
 }  // namespace nl::server

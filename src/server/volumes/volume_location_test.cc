@@ -92,5 +92,16 @@ TEST_F(VolumeLocation, TheAdviceNamesWhatKeepsAnExistingVolumeAway) {
     EXPECT_TRUE(advice().contains("volume restore -to NODE data")) << advice();
 }
 
+TEST_F(VolumeLocation, AJobOnAFullNodeIsToldToMoveItsVolume) {
+    world_.apply(state::commands::HostVolumeUpsert{.rows = {volume_}});
+    model::Job job = state::testing::job("db");
+    const auto advice = [&] {
+        return advice_for_full_volume_node(world_.store.snapshot(), job, job.task_groups[0].name);
+    };
+    EXPECT_EQ(advice(), "");
+    job.task_groups[0].volumes["data"] = {.type = "host", .source = "data"};
+    EXPECT_TRUE(advice().ends_with("nomad-lite volume move data NODE")) << advice();
+}
+
 }  // namespace
 }  // namespace nl::server
