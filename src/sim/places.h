@@ -91,6 +91,10 @@ public:
             if (!runs(alloc)) {
                 last_seen_down_[alloc.id()] = snapshot.index();
             }
+            if (is_leaving(alloc) && !serving.contains(alloc.id())) {
+                // It was sent away while it did not serve, and may start before it leaves.
+                leaving.insert(alloc.id());
+            }
             const auto down = last_seen_down_.find(alloc.id());
             if (is_told_to_leave(alloc) && down != last_seen_down_.end() &&
                 snapshot.index() - down->second <= kEntriesInFlight) {

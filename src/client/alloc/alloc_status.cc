@@ -63,6 +63,8 @@ model::AllocStatus AllocRunner::status() const {
     if (health_.healthy()) {
         status.deployment_status.ensure().healthy = health_.healthy();
         status.deployment_status->timestamp = health_.decided_at();
+        // This tells the servers which version of the job the result is for.
+        status.deployment_status->modify_index = alloc_->job->job_modify_index;
         if (alloc_->deployment_status) {
             status.deployment_status->canary = alloc_->deployment_status->canary;
         }

@@ -78,6 +78,10 @@ TEST(JobLife, EveryWaitEndsOrIsNamedOnFullNodes) {
     faults.full_disks = true;
     // A task that does not stop holds a drain up.
     EXPECT_EQ(run_instances(910063, faults).violation, "");
+    // A restart stops first after a drain has taken its successor away.
+    EXPECT_EQ(run_instances(1290036, faults).violation, "");
+    // A report of the old check's health is in the log when the check changes.
+    EXPECT_EQ(run_instances(1300004, faults).violation, "");
     // A changed secret stops the only instance.
     EXPECT_EQ(run_instances(910088, faults).violation, "");
     // A secret changes after a mistyped check has failed its deployment.

@@ -58,10 +58,26 @@ void keep_values(Applying& a, const model::AllocStatus& report, const AllocRow& 
     }
 }
 
+/// From this feature level on, health counts only for the job version that the node has judged.
+constexpr std::uint64_t kLevelOfVersionedHealth = 10;
+
+/// Returns true if the node reported this health before it learned that an update in place has
+/// moved the allocation to a new deployment. Nodes of earlier releases name no job version.
+bool is_health_outdated(const Applying& a, const model::AllocStatus& report, const AllocRow& row) {
+    const Index judged = report.deployment_status->modify_index;
+    if (judged == Index{} || judged == row.origin->share->job->job_modify_index ||
+        feature_level(a.tables()) < kLevelOfVersionedHealth) {
+        return false;
+    }
+    const auto* d = a.tables().deployments.find<DeploymentById>({row.origin->deployment_id});
+    return d != nullptr && judged < d->job_spec_modify_index;
+}
+
 /// Whether somebody asks for the health that the node reports: a deployment, later steps, or who
 /// moves others of the group when this one is healthy (for these it need not be told of failure).
 bool is_health_kept(const Applying& a, const model::AllocStatus& report, const AllocRow& row) {
-    if (!report.deployment_status || !report.deployment_status->healthy.has_value()) {
+    if (!report.deployment_status || !report.deployment_status->healthy.has_value() ||
+        is_health_outdated(a, report, row)) {
         return false;
     }
     const model::TaskGroup& group = row.origin->share->task_group();

@@ -53,12 +53,17 @@ model::AllocatedResources carry_over(
 }
 
 /// Updates an open replacement when its allocation stops before a successor has taken over.
-void note_stop(Box<model::AllocReplacement>& record) {
+void note_stop(Box<model::AllocReplacement>& record, const Applying& a, const AcceptedPlan& plan) {
     if (!is_open_replacement(record.get())) {
         return;
     }
     record->pending = false;
-    if (record->successor.is_nil()) {
+    const AllocRow* successor = a.alloc(record->successor);
+    const bool keeps_successor = successor != nullptr && !AllocView(*successor).terminal() &&
+                                 std::ranges::none_of(plan.stops, [&](const auto& stop) {
+                                     return stop.stop && stop.alloc_id == record->successor;
+                                 });
+    if (!keeps_successor) {
         record->order = model::ReplacementOrder::StopFirst;
     }
     // These owners only need the allocation to leave its node.
@@ -172,7 +177,7 @@ private:
         Edit edit(*old);
         if (stop.stop) {
             edit.row.desired = model::AllocDesiredStatus::Stop;
-            note_stop(edit.details.replacement);
+            note_stop(edit.details.replacement, a_, plan_);
         }
         if (!stop.description.empty()) {
             set_desired_description(edit.row, edit.details, stop.description);
