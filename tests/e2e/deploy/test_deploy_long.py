@@ -10,13 +10,12 @@ from pathlib import Path
 
 import pytest
 from balancer_support import Balancer
-from deploy.test_deploy_containers import ENTRY, ORDERS
+from deploy.test_deploy_containers import ORDERS, postgres_image
 from deploy.test_deploy_guards import server as http_server
 from deploy_support import deploy, edit, write
 from driver_support import wait_driver
 from harness import Cluster, until
 from private_network import Site
-from volumes.test_compose_data import POSTGRES_IMAGE, PROGRAMS
 
 pytestmark = pytest.mark.skipif("NL_LONG" not in os.environ, reason="takes minutes: NL_LONG=1")
 
@@ -98,8 +97,7 @@ def test_no_request_fails_during_twenty_deployments(tmp_path):
 
 
 def test_a_database_and_its_migrations_through_a_follower_of_an_installed_cluster(tmp_path):
-    script = POSTGRES_IMAGE.replace("psql}", "psql,pg_isready,pg_dump}")
-    subprocess.run(["bash", "-ec", script], cwd=write(tmp_path / "image", {"bin/entry": ENTRY}), check=True)
+    image = postgres_image(tmp_path)
     with Site(2) as site:
 
         def machine(name):
@@ -108,8 +106,7 @@ def test_a_database_and_its_migrations_through_a_follower_of_an_installed_cluste
             flags = [f"--host=unix://{root}.sock", f"--data-root={root}", f"--exec-root={root}x", f"--pidfile={root}.pid", "--shutdown-timeout=1"]
             site.engines.append(subprocess.Popen([*host.before, "dockerd", *flags], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
             until("the engine", Path(f"{root}.sock").exists)
-            changes = ["-c", f"ENV PATH=/bin:{PROGRAMS} PGHOST=/tmp", "-c", 'CMD ["/bin/entry"]', "-c", "USER 999:999"]
-            subprocess.run(["docker", flags[0], "import", *changes, tmp_path / "postgres.tar", "postgres:17"], check=True)
+            subprocess.run(["docker", flags[0], "import", *image, "postgres:17"], check=True)
             return host
 
         leader = machine("a")
@@ -145,7 +142,7 @@ def test_the_output_of_a_program_that_does_not_respond_is_shown_before_the_deadl
     program = 'import signal\nprint("no database\\n" + "\\tfrom /a.rb:1:in `load\\n" * 400, flush=True)\nsignal.pause()\n'
     app = write(tmp_path / "silent", {"app.py": program})
     with Cluster() as cluster:
-        agent = cluster.ready()
+        agent = cluster.ready(client='network_interface = "lo"\n')
         wait_driver(agent, "exec")
         write(app, {"silent.nomad.hcl": deploy(agent, app, "-output").stdout.replace("update {", 'update {\nhealthy_deadline = "80s"')})
         broken = write(tmp_path / "broken", {"app.py": http_server('500, ""')})

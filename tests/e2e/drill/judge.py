@@ -26,6 +26,8 @@ COMMAND_ENDS_WITHIN = 240
 # A fault that has neither been reported nor harmed the client for this long is harmless, and is taken back.
 HARMLESS_AFTER = 70
 STEADY_FOR = 6
+# The status clears when the site runs again, and the client learns that when its open requests have timed out.
+RECOVERY_SEEN_WITHIN = 15
 BETWEEN_ACTIONS = 10
 BETWEEN_READINGS = 2
 
@@ -249,7 +251,8 @@ class Judge:
         return " and ".join(["the status"] * (not in_status) + ["a notification"] * (not is_notified))
 
     def check_for_false_alarm(self, problems, notices):
-        if self.client.longest_gap(time.time() - REPORTED_WITHIN) > STEADY_FOR:
+        # Just after all machines have booted, the site may be down before the client has seen a gap.
+        if self.client.longest_gap(time.time() - REPORTED_WITHIN) > STEADY_FOR or time.time() < self.blind_until + STEADY_FOR:
             return
         # The servers cannot know what still runs on a node that has lost contact with them, but must then say that they do not know.
         jobs = ["shop"] if any(one.name.startswith("node ") and one.word == "down" for one in problems) else SITE_JOBS
@@ -281,7 +284,7 @@ class Judge:
     def settle(self, began):
         """Watches the cluster and follows its advice, until the site works and nothing needs attention."""
         reaction, followed, progress = self.choices.choice((5, 15, 45)), set(), Timer()
-        first_problem, last_problem, outage = None, 0.0, None
+        first_problem, last_problem, outage, last_report = None, 0.0, None, None
         while True:
             self.fire_timers()
             problems, notices = self.read_status(), self.read_notifications()
@@ -299,8 +302,10 @@ class Judge:
                 outage, missing = Timer(), ""
             else:
                 missing = outage and self.unreported(problems, began)
+            last_report = Timer() if outage and not missing else last_report
             if missing:
-                assert not outage.exceeds(REPORTED_WITHIN + 2 * BETWEEN_READINGS), f"the site is down, and {missing} did not say so"
+                is_recovering = last_report and not last_report.exceeds(RECOVERY_SEEN_WITHIN)
+                assert is_recovering or not outage.exceeds(REPORTED_WITHIN + 2 * BETWEEN_READINGS), f"the site is down, and {missing} did not say so"
             elif problems and time.time() > max(first_problem + reaction, progress.start + BETWEEN_ACTIONS) and self.follow_advice(problems, followed):
                 progress = Timer()
             elif not self.timers and progress.exceeds(ENDS_WITHIN + reaction * (not followed)):
