@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -223,8 +224,10 @@ def test_an_unchecked_backup_of_an_earlier_release_is_restored_with_a_warning(tm
 def test_a_writer_that_cannot_be_paused_is_reported_everywhere(tmp_path):
     with Cluster() as cluster:
         agent = backup_agent(cluster, shared=tmp_path / "shared", db=tmp_path / "db")
-        (tmp_path / "db/log").touch()
-        with subprocess.Popen(["sh", "-c", "while :; do echo line >> log; sleep 0.002; done"], cwd=tmp_path / "db") as writer:
+        # A copy that no write interrupts is consistent, so it must take longer than a busy machine holds the writer up.
+        (tmp_path / "db/log").write_bytes(os.urandom(32 << 20))
+        program = "import time\nwith open('log', 'ab', 0) as log:\n  while log.write(b'line'): time.sleep(0.001)"
+        with subprocess.Popen(["nice", "-n", "-20", sys.executable, "-c", program], cwd=tmp_path / "db") as writer:
             try:
                 said = shell(agent, "nomad-lite volume backup db")
             finally:
