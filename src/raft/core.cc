@@ -349,12 +349,13 @@ void Core::compact(Index through) {
     log_.compact(std::min(through, log_.stable()));
 }
 
-// What was acknowledged before the damage is here again when as much is committed, or when an entry
-// of a later term is: its leader had everything that was committed in earlier terms, and what is
-// committed here came from it.
+// What was acknowledged before the damage is here again when as much is committed, or when the log
+// has an entry of a later term, whose leader had everything that was committed in earlier terms.
+// Waiting for that entry's commit would be unsafe: the server would acknowledge entries that
+// `repair_term` does not cover, and further damage could remove them unnoticed.
 void Core::maybe_end_repair() {
     if (is_repairing() &&
-        (commit_ >= hard_.repair_through || log_.term_at(commit_) > hard_.repair_term)) {
+        (commit_ >= hard_.repair_through || log_.last_term() > hard_.repair_term)) {
         hard_.repair_through = Index{0};
         hard_.repair_term = Term{0};
     }

@@ -470,7 +470,7 @@ void Core::on_heartbeat(const Message& m) {
     }
     leader_contact_ = now_;
     reset_election_deadline();
-    if (m.index > log_.last() && !is_repairing() && !NL_PLANTED_ANY()) {
+    if (m.index > std::max(log_.last(), hard_.repair_through) && !NL_PLANTED_ANY()) {
         // We acknowledged that entry and do not have it: the disk went back in time as a whole (a
         // restored virtual machine). As after damage, no vote and no candidacy until it is here
         // again, and a restart must not make us forget that.

@@ -200,6 +200,42 @@ TEST(Core, ADamagedServerVotesForALogThatHasAllItMayHaveAcknowledged) {
     }
 }
 
+TEST(Core, DamageDuringARepairCoversWhatWasAcknowledgedMeanwhile) {
+    LogStart damaged = log_of({{Index(1), Term(2)}}, 3);
+    damaged.repair_through = Index(8);
+    Core core = core_of({.term = Term(2)}, damaged);
+    Message append = from_peer(MessageKind::AppendRequest, 3);
+    append.index = Index(3);
+    append.log_term = Term(2);
+    append.entries = {command(4, 3), command(5, 3)};
+    core.step(append, at(1));
+    const auto ready = core.take_ready();
+    ASSERT_TRUE(ready && ready->hard_state);
+    // The new entries are lost too. They have lower indexes than the first ones, but a later term.
+    damaged.repair_through = Index(5);
+    for (const auto& [index, granted] : {std::pair(Index(4), false), std::pair(Index(5), true)}) {
+        Core later = core_of(*ready->hard_state, damaged);
+        Message vote = from_peer(MessageKind::VoteRequest, 7);
+        vote.index = index;
+        vote.log_term = Term(3);
+        later.step(vote, at(500));
+        EXPECT_EQ(later.take_ready()->send_durable.at(0).message.reject, !granted);
+    }
+}
+
+TEST(Core, ADiskThatGoesBackToTheTimeOfARepairExtendsIt) {
+    Core core = core_of(
+        {.term = Term(2), .repair_through = Index(8), .repair_term = Term(2)},
+        log_of({{Index(1), Term(2)}}, 3)
+    );
+    Message heartbeat = from_peer(MessageKind::HeartbeatRequest, 2);
+    heartbeat.index = Index(20);
+    core.step(heartbeat, at(1));
+    const auto ready = core.take_ready();
+    ASSERT_TRUE(ready && ready->hard_state);
+    EXPECT_EQ(ready->hard_state->repair_through, Index(20));
+}
+
 TEST(Core, AFullDiskTakesNothingNewAndStandsForNothing) {
     Core core = core_of({.term = Term(2)}, log_of({{Index(1), Term(2)}}, 2));
     core.set_disk_full(true, at(1));

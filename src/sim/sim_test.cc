@@ -18,6 +18,10 @@ TEST(ReplicaWorld, TheFirstSeedsKeepEveryPromiseAndDoRealWork) {
     EXPECT_GT(reads, 60u * 10u);
 }
 
+TEST(ReplicaWorld, ALogThatIsDamagedAgainDuringItsRepairLosesNoCommittedEntry) {
+    EXPECT_EQ(run_replicas(9682497863, {}).violation, "");
+}
+
 TEST(ReplicaWorld, ASeedGivesTheSameRunEachTime) {
     for (std::uint64_t seed = 1; seed <= 10; ++seed) {
         EXPECT_EQ(run_replicas(seed, {}).hash, run_replicas(seed, {}).hash);
