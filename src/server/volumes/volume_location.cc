@@ -268,6 +268,14 @@ std::string advice_for_unusable_volume(const state::Snapshot& snapshot, const mo
                 !advice.empty()) {
                 return advice;
             }
+            if (!exists && request.create) {
+                // `volume create` would not take over the data of a Docker volume.
+                return fmt::format(
+                    "The volume \"{}\" does not exist. Run the job again, which creates it if a "
+                    "node can run the group.",
+                    request.source
+                );
+            }
             has_requests = true;
             // Some of an instance's volumes may be missing although others exist.
             do_all_exist = do_all_exist && exists && !request.per_alloc;

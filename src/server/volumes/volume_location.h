@@ -45,7 +45,7 @@ Result<void> check_movable_kind(const model::HostVolume& volume);
 std::string restore_command(const model::HostVolume& volume, const std::string& node);
 
 /// Returns what to do about a job that cannot be placed on its host volumes. Returns "" only if it
-/// requests none, or one that exists nowhere. The text contains names that users chose.
+/// requests none, or one that an operator must create. The text contains names that users chose.
 std::string advice_for_unusable_volume(const state::Snapshot& snapshot, const model::Job& job);
 
 /// Returns what to do about a group that lacks room on the only node that has its volume, where

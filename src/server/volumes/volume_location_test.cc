@@ -92,6 +92,16 @@ TEST_F(VolumeLocation, TheAdviceNamesWhatKeepsAnExistingVolumeAway) {
     EXPECT_TRUE(advice().contains("volume restore -to NODE data")) << advice();
 }
 
+TEST_F(VolumeLocation, AJobThatCreatesItsVolumeIsToldToRunAgain) {
+    model::Job job = state::testing::job("db");
+    model::VolumeRequest& request = job.task_groups[0].volumes["other"];
+    request = {.type = "host", .source = "other"};
+    EXPECT_EQ(advice_for_unusable_volume(world_.store.snapshot(), job), "");
+    request.create = true;
+    const std::string advice = advice_for_unusable_volume(world_.store.snapshot(), job);
+    EXPECT_TRUE(advice.contains("Run the job again")) << advice;
+}
+
 TEST_F(VolumeLocation, AJobOnAFullNodeIsToldToMoveItsVolume) {
     world_.apply(state::commands::HostVolumeUpsert{.rows = {volume_}});
     model::Job job = state::testing::job("db");
