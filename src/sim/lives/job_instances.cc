@@ -551,7 +551,7 @@ private:
         if (verdict.help.contains("nomad-lite job eval -force-reschedule " + id)) {
             admin_.force_reschedule(id);
         } else if (verdict.help.contains("nomad-lite job rollback " + id) ||
-                   verdict.cause == "no-room") {
+                   verdict.cause == "no-room" || verdict.cause == "run-failed") {
             cluster().run_job(id == kWebJob ? web_ : store_);
         } else if (verdict.help.contains("nomad-lite deployment fail")) {
             admin_.fail_deployment(id);
