@@ -39,6 +39,7 @@ std::optional<Result<ArchiveAuditor::Findings>> ArchiveAuditor::poll(const std::
                 }
                 return {};
             });
+        last_backup_id_ = session_.permit.last_backup_id;
         running_ = std::async(
             std::launch::async,
             [this, archive, permit = session_.permit, own = std::move(restic)]() mutable {

@@ -23,6 +23,8 @@ public:
 
     /// Starts an audit of the archive if one is due, and returns the result of one that has ended.
     std::optional<Result<Findings>> poll(const std::string& archive);
+    /// Returns the last backup that the servers had recorded when the latest audit began.
+    const std::string& last_backup_id() const { return last_backup_id_; }
 
 private:
     Result<Findings> audit(
@@ -33,6 +35,7 @@ private:
     BackupSession& session_;
     std::optional<Instant> due_;
     Duration interval_;
+    std::string last_backup_id_;
     std::atomic<bool> is_cancelled_{false};
 
     // Only the audit's thread uses these. restic runs only when the names have changed.

@@ -262,7 +262,10 @@ private:
         if (!*found && found->error().code != ErrorCode::Corruption) {
             // The uploads report a store that does not respond.
             session_.host.line("The store could not be checked: {}", found->error().message);
-        } else if (!*found) {
+            return;
+        }
+        sent.checked_backup_id = auditor_.last_backup_id();
+        if (!*found) {
             sent.checks = {{state.progress.archive.id, found->error().message, 0}};
         } else {
             const ArchiveAuditor::Findings& findings = **found;

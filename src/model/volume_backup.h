@@ -200,6 +200,8 @@ struct BackupPermit {
     std::string password{};
     /// Why a job that would need a helper task has none.
     std::string no_helper_reason{};
+    /// For an archiver, the last backup of the volume that the servers have recorded.
+    std::string last_backup_id{};
 
     NL_FIELDS(
         BackupPermit,
@@ -225,7 +227,8 @@ struct BackupPermit {
         (20, size_bytes),
         (21, streams),
         (22, password),
-        (23, no_helper_reason)
+        (23, no_helper_reason),
+        (24, last_backup_id)
     )
 };
 
@@ -312,6 +315,8 @@ struct BackupReport {
     ArchiveFork fork{};
     /// True if no backup was made, because the volume has always been empty.
     bool was_empty{};
+    /// For an archiver's `checks`, BackupPermit::last_backup_id from before it read the store.
+    std::string checked_backup_id{};
 
     NL_FIELDS(
         BackupReport,
@@ -327,7 +332,8 @@ struct BackupReport {
         (10, archive),
         (11, checks),
         (12, fork),
-        (13, was_empty)
+        (13, was_empty),
+        (14, checked_backup_id)
     )
 };
 

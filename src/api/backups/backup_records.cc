@@ -28,6 +28,11 @@ bool was_always_empty(const BackupSeries& series) {
            (series.was_empty || series.error.contains(kEmptyVolumeError));
 }
 
+std::string last_backup_id(const BackupRecord& record, const std::string& series) {
+    const auto found = record.series.find(series);
+    return found == record.series.end() ? "" : found->second.backup_id;
+}
+
 std::string backup_repository_name(
     std::string_view ns, std::string_view type, std::string_view name
 ) {

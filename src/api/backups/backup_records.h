@@ -99,6 +99,9 @@ struct BackupRecord {
     )
 };
 
+/// Returns the ID of the volume's last successful backup, or "".
+std::string last_backup_id(const BackupRecord& record, const std::string& series);
+
 /// The last report of a volume's WAL archiver.
 struct ArchiveRecord {
     model::ArchiveProgress progress;

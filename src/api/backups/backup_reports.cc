@@ -30,8 +30,7 @@ void record_replacement(
     }
 }
 
-}  // namespace
-
+/// Records or clears the problem of an archive.
 void record_restore_check(BackupRecord& record, model::RestoreCheck check) {
     std::erase_if(record.broken, [&](const auto& one) { return one.archive == check.archive; });
     if (!check.problem.empty()) {
@@ -40,6 +39,19 @@ void record_restore_check(BackupRecord& record, model::RestoreCheck check) {
     }
     if (record.broken.size() > kRecordedArchiversMax) {
         record.broken.erase(record.broken.begin());
+    }
+}
+
+}  // namespace
+
+void record_audit(BackupRecord& record, const model::BackupReport& report) {
+    // A backup that has ended since then may have repaired the problem. If not, the next audit
+    // finds it again.
+    if (report.checked_backup_id != last_backup_id(record, report.series)) {
+        return;
+    }
+    for (const model::RestoreCheck& check : report.checks) {
+        record_restore_check(record, check);
     }
 }
 

@@ -16,7 +16,7 @@ void record_backup_report(
 void record_archive_report(
     ArchiveRecords& records, const model::BackupReport& report, WallTime now
 );
-/// Records or clears the problem of an archive.
-void record_restore_check(BackupRecord& record, model::RestoreCheck check);
+/// Records the problems that an archiver has found in the store, unless they are outdated.
+void record_audit(BackupRecord& record, const model::BackupReport& report);
 
 }  // namespace nl::api

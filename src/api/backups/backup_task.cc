@@ -397,6 +397,10 @@ Result<void> permit_archiver(
     }
     out.writers = volume_writers(*volume, node, context);
     NL_TRY(out.paths, backup_volume_paths(task, *volume, node, context));
+    const std::string repository =
+        backup_repository_name(volume->namespace_, volume->type, volume->name);
+    NL_TRY(const BackupRecord record, backup_record(context, repository));
+    out.last_backup_id = last_backup_id(record, volume->series);
     return permit_store(task, node, context, out);
 }
 
@@ -615,9 +619,7 @@ Outcome handle_archive_report(
     return change_backup_record(
         context,
         repository,
-        [check = report.checks.front()](BackupRecord& record) {
-            record_restore_check(record, check);
-        },
+        [report](BackupRecord& record) { record_audit(record, report); },
         store_progress
     );
 }
