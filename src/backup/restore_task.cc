@@ -386,6 +386,8 @@ private:
     Result<void> fill(const std::string& into, bool continues_archive) {
         const model::VolumeBackup& backup = plan_.snapshot.backup;
         NL_TRY_VOID(restic_.restore(backup, into));
+        // The root may be the data directory, whose owner the recovery files inherit.
+        NL_TRY_VOID(set_volume_root(into, plan_.snapshot.root));
         const bool is_unsafe = backup.consistency != model::kConsistentBackup && !order_.as_is;
         const auto data = PostgresDirectory::find(into);
         if (!data) {
@@ -472,7 +474,6 @@ private:
     /// writes as root.
     Result<void> run_in_helper(const char* which, const std::string& data) {
         const std::string shared = fmt::format("{}/{}", kSharedDirectory, model::kScratchDirectory);
-        NL_TRY_VOID(set_volume_root(kPrivateScratchPath, plan_.snapshot.root));
         NL_TRY_VOID(rename_scratch(kPrivateScratchPath, shared));
         const auto done = session_.run_command(which, permit_.helper_task, true, {{"data", data}});
         NL_TRY_VOID(rename_scratch(shared, kPrivateScratchPath));
