@@ -22,6 +22,10 @@ inline constexpr std::string_view kBackupTaskCommand = "volume-backup-task";
 /// A server reports a timed-out `before` or `after` command with this prefix and the timeout.
 /// Released nodes match the text, so it must not change.
 inline constexpr std::string_view kBackupTimeoutPrefix = "it did not end within ";
+/// Starts the last line of a check that has ended for a reason other than the backup.
+inline constexpr std::string_view kCheckNotRunPrefix = "the check could not run: ";
+/// Starts the error of a backup that was stored, but that a restore would refuse.
+inline constexpr std::string_view kUnrestorableBackupPrefix = "a restore would refuse this backup";
 
 // Values of BackupOrder::action.
 inline constexpr std::string_view kBackUp = "backup";
@@ -202,6 +206,15 @@ struct BackupPermit {
     std::string no_helper_reason{};
     /// For an archiver, the last backup of the volume that the servers have recorded.
     std::string last_backup_id{};
+    /// For an archiver, the name under which a restore asks whether this cluster still runs. Empty
+    /// if the servers cannot tell.
+    std::string probe_name{};
+    /// What the job of a PostgreSQL gives it, for the check of a restored copy: the variables that
+    /// name its role and database, its arguments, and its rendered configuration files by their
+    /// paths in the helper's directory.
+    StringMap check_variables{};
+    std::vector<std::string> check_arguments{};
+    StringMap check_files{};
 
     NL_FIELDS(
         BackupPermit,
@@ -228,7 +241,11 @@ struct BackupPermit {
         (21, streams),
         (22, password),
         (23, no_helper_reason),
-        (24, last_backup_id)
+        (24, last_backup_id),
+        (25, probe_name),
+        (26, check_variables),
+        (27, check_arguments),
+        (28, check_files)
     )
 };
 
@@ -306,7 +323,7 @@ struct BackupReport {
     bool listed{};
     std::vector<VolumeBackup> backups{};
     /// Why the created backup is inconsistent, and the remedy; empty if it is consistent. For a
-    /// restore test, why it was skipped.
+    /// restore test, why it was skipped. For a restore, why its check could not run.
     std::string warning{};
     /// The backup that was restored.
     VolumeBackup restored{};
@@ -377,6 +394,8 @@ struct VolumeBackupStatus {
     std::string test_schedule{};
     /// Why restores are not being tested; empty if they are.
     std::string test_warning{};
+    /// Why the check of the last restore could not run; empty if it ran, or was not needed.
+    std::string restore_warning{};
 
     NL_FIELDS(
         VolumeBackupStatus,
@@ -405,7 +424,8 @@ struct VolumeBackupStatus {
         (23, restorable_time),
         (24, last_test_time),
         (25, test_schedule),
-        (26, test_warning)
+        (26, test_warning),
+        (27, restore_warning)
     )
 };
 

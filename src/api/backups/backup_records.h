@@ -49,6 +49,8 @@ struct BackupSeries {
     std::string test_warning;
     /// True if the last backup found the volume as empty as it has always been.
     bool was_empty{};
+    /// As in model::VolumeBackupStatus.
+    std::string restore_warning;
     NL_FIELDS(
         BackupSeries,
         (1, backup_time),
@@ -66,7 +68,8 @@ struct BackupSeries {
         (13, is_unscheduled),
         (14, is_untested),
         (15, test_warning),
-        (16, was_empty)
+        (16, was_empty),
+        (17, restore_warning)
     )
 };
 
