@@ -11,7 +11,7 @@ from pathlib import Path
 
 import netns
 import pytest
-from drivers.test_driver_docker import usable
+from engines import usable
 from harness import BINARY, ROOT, slowdown, until
 from private_network import Site
 
@@ -101,18 +101,8 @@ def docker_site(names, network=True, allows_volumes=False):
     if why := netns.why_not() or usable("docker"):
         pytest.skip(why)
     with Site(len(names) + 1) as site:
-        for name in names:
-            root = Path(site.folder, "d" + name)
-            client = 'client {\ncpu_total_compute = 20000\nmemory_total_mb = 20000\npublish {\nhttp = "0.0.0.0:80"\n}\n}\n'
-            volumes = "volumes {\nenabled = true\n}\n" * allows_volumes
-            host = site.machine(name, client + f'plugin "docker" {{\nconfig {{\nendpoint = "unix://{root}.sock"\n{volumes}}}\n}}\n')
-            host.environment["DOCKER_HOST"] = f"unix://{root}.sock"
-            places = [f"--data-root={root}", f"--exec-root={root}x", f"--pidfile={root}.pid", f"--host=unix://{root}.sock"]
-            with open(f"{root}.log", "wb") as log:
-                site.engines.append(subprocess.Popen([*host.before, "dockerd", *places, "--storage-driver=vfs", "--shutdown-timeout=1"], stdout=log, stderr=log))
-        hosts = [DockerHost(host) for host in site.hosts]
-        for host in hosts:
-            until("the engine", lambda host=host: host.run("docker", "version", code=None).returncode == 0)
+        client = 'client {\ncpu_total_compute = 20000\nmemory_total_mb = 20000\npublish {\nhttp = "0.0.0.0:80"\n}\n}\n'
+        hosts = [DockerHost(site.machine_with_engine(name, client, "volumes {\nenabled = true\n}\n" * allows_volumes)) for name in names]
         site.install(network=network)
         if len(names) > 1 and network:
             site.wait_linked()

@@ -13,6 +13,7 @@ import dns_client
 import netns
 import pytest
 from driver_support import busybox_layer
+from engines import RealEngine
 from harness import DEADLINE, slowdown, until
 from installed import Machine
 
@@ -165,9 +166,9 @@ class Site(netns.NetCluster):
 
     def __exit__(self, kind, value, trace):
         for engine in self.engines:
-            engine.terminate()
+            engine.process.terminate()
         for engine in self.engines:
-            engine.wait(DEADLINE)
+            engine.process.wait(DEADLINE)
         for host in self.hosts:
             self.namespaces[:0] = [host.router.namespace, *(path.name for path in host.root.glob("var/lib/nomad-lite/alloc/*-*"))]
             Path(f"/run/{host.router.namespace}.lock").unlink(missing_ok=True)
@@ -194,17 +195,20 @@ class Site(netns.NetCluster):
             self.hosts.append(Host(self, name, self.behind_nat(number, nat).namespace, f"192.168.{number}.2", config))
         return self.hosts[-1]
 
-    def machine_with_docker(self, name):
-        """Adds a machine with a load balancer and its own Docker engine, which has the image local/busybox:1."""
+    def machine_with_engine(self, name, config="", plugin=""):
+        """Adds a machine with its own Docker engine. `plugin` is added to the driver's configuration."""
         root = Path(self.folder, "d" + name)
-        publish = 'client {\npublish {\nhttp = "0.0.0.0:80"\n}\n}\n'
-        host = self.machine(name, publish + f'plugin "docker" {{\nconfig {{\nendpoint = "unix://{root}.sock"\n}}\n}}\n')
-        host.environment["DOCKER_HOST"] = f"unix://{root}.sock"
-        with open(f"{root}.log", "wb") as log:
-            self.engines.append(subprocess.Popen(
-                [*host.before, "dockerd", f"--data-root={root}", f"--exec-root={root}x", f"--pidfile={root}.pid", f"--host=unix://{root}.sock",
-                 "--storage-driver=vfs", "--shutdown-timeout=1"], stdout=log, stderr=log))
-        until("the engine's socket", Path(f"{root}.sock").exists)
+        root.mkdir()
+        endpoint = f"unix://{root}/docker.sock"
+        host = self.machine(name, config + f'plugin "docker" {{\nconfig {{\nendpoint = "{endpoint}"\n{plugin}}}\n}}\n')
+        host.environment["DOCKER_HOST"] = endpoint
+        host.engine = RealEngine("docker", str(root), ["--shutdown-timeout=1"], host.before)
+        self.engines.append(host.engine)
+        return host
+
+    def machine_with_docker(self, name):
+        """Adds a machine with a load balancer and an engine that has the image local/busybox:1."""
+        host = self.machine_with_engine(name, 'client {\npublish {\nhttp = "0.0.0.0:80"\n}\n}\n')
         subprocess.run(["docker", "import", "-", "local/busybox:1"], env=host.environment, input=busybox_layer(), check=True)
         host.sh("iptables -P FORWARD DROP")
         return host

@@ -21,6 +21,7 @@ from pathlib import Path
 from check_package import ROOT, run, until
 
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
+from engines import WITHOUT_NETWORK, dockerd_command  # noqa: E402
 from manual_pages import block_of  # noqa: E402  # it is found from here on
 
 AGENT = """data_dir = "%s"
@@ -130,8 +131,8 @@ def start_dockerd(place):
     run("mount", "-t", "tmpfs", "tmpfs", "/run")
     (place / "daemon.json").write_text("{}")
     with open(place / "docker.log", "wb") as log:
-        subprocess.Popen(["dockerd", "--config-file", place / "daemon.json", "--data-root", place / "docker", "--bridge", "none", "--iptables=false",
-                          "--storage-driver", "vfs", "--cgroup-parent", "nomad-lite-release-check"], env=ENVIRONMENT, stdout=log, stderr=log)
+        flags = (f"--config-file={place}/daemon.json", "--cgroup-parent=nomad-lite-release-check", *WITHOUT_NETWORK)
+        subprocess.Popen(dockerd_command(place / "docker", *flags), env=ENVIRONMENT, stdout=log, stderr=log)
     until("dockerd", lambda: "Server:" in run("docker", "version", check=False))
 
 

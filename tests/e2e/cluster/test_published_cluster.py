@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 
 import pytest
-from drivers.test_driver_docker import IMAGE, RealEngine
+from engines import IMAGE, RealEngine
 from harness import BINARY, DEADLINE, Process, until
 from netns import SERF_PORT, NetCluster, why_not
 

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from compose_stacks import IMAGES, STACKS, image_root
 from driver_support import start_agent, wait_driver
-from drivers.test_driver_docker import RealEngine, usable
+from engines import RealEngine, usable
 from harness import Cluster, free_port, until
 
 

@@ -8,9 +8,9 @@ import types
 
 import pytest
 from backup_support import shell, wait_status
-from deploy.test_deploy_docker import SERVE, BridgedEngine
+from deploy.test_deploy_docker import SERVE
 from deploy_support import commit, deploy, edit, git, last_line, visit, write
-from drivers.test_driver_docker import IMAGE, usable
+from engines import IMAGE, BridgedEngine, usable
 from harness import Cluster, unmount_leftovers, until
 from volumes.test_compose_data import POSTGRES_IMAGE, PROGRAMS
 

@@ -8,7 +8,6 @@ import os
 import shutil
 import socket
 import ssl
-import subprocess
 import tempfile
 import threading
 import types
@@ -19,7 +18,7 @@ from deploy_support import commit, deploy, edit, git, last_line, line_of, says, 
 from driver_support import finished, output, run, start_agent, wait_driver
 from driver_support import job as one_task
 from drivers.test_driver_containerd import Containerd
-from drivers.test_driver_docker import IMAGE, RealEngine, usable
+from engines import IMAGE, BridgedEngine, RealEngine, usable
 from harness import DEADLINE, Cluster, free_port, unmount_leftovers, until
 
 YOURS = "you can edit it, and it will not be overwritten."
@@ -30,31 +29,6 @@ httpd -f -p ${LISTEN:-$PORT} -h /www &
 wait
 """
 DOCKERFILE = f'FROM {IMAGE}\nCOPY serve /serve\nCOPY www /www\nEXPOSE 8000\nCMD ["/bin/sh", "/serve"]\n'
-
-
-class BridgedEngine(RealEngine):
-    """A dockerd with a dedicated bridge and address pool."""
-
-    def __init__(self, folder, number):
-        self.bridge, self.subnet = f"nldep{number}x{os.getpid() % 100000}", f"172.30.{210 + 2 * number}"
-        self.pool = f"172.30.{211 + 2 * number}.0/24"
-        super().__init__("docker", folder)
-
-    def start(self):
-        for line in (f"link add {self.bridge} type bridge", f"addr add {self.subnet}.1/24 dev {self.bridge}", f"link set {self.bridge} up"):
-            subprocess.run(["ip", *line.split()], check=True)
-        places = ["--data-root", self.folder + "/data", "--exec-root", self.folder + "/exec", "--pidfile", self.folder + "/pid", "-H", "unix://" + self.socket]
-        network = ["--bridge", self.bridge, "--iptables=false", "--default-address-pool", f"base={self.pool},size=27"]
-        with open(self.folder + "/docker.log", "ab") as log:
-            self.process = subprocess.Popen(["dockerd", *places, *network, "--storage-driver", "vfs"], stdout=log, stderr=log, stdin=subprocess.DEVNULL)
-        until("dockerd to answer", self.answers)
-
-    def stop(self):
-        for one in self.containers():
-            self.call("DELETE", f"/containers/{one['Id']}?force=true")
-        self.call("POST", "/networks/prune")
-        super().stop()
-        subprocess.run(["ip", "link", "del", self.bridge], check=False)
 
 
 @pytest.fixture(scope="module")

@@ -6,7 +6,6 @@ import os
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 from balancer_support import Balancer
@@ -101,12 +100,8 @@ def test_a_database_and_its_migrations_through_a_follower_of_an_installed_cluste
     with Site(2) as site:
 
         def machine(name):
-            root = Path(site.folder, f"d{name}")
-            host = site.machine(name, f'plugin "docker" {{\nconfig {{\nendpoint = "unix://{root}.sock"\n}}\n}}\n')
-            flags = [f"--host=unix://{root}.sock", f"--data-root={root}", f"--exec-root={root}x", f"--pidfile={root}.pid", "--shutdown-timeout=1"]
-            site.engines.append(subprocess.Popen([*host.before, "dockerd", *flags], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
-            until("the engine", Path(f"{root}.sock").exists)
-            subprocess.run(["docker", flags[0], "import", *image, "postgres:17"], check=True)
+            host = site.machine_with_engine(name)
+            subprocess.run(["docker", "import", *image, "postgres:17"], env=host.environment, check=True)
             return host
 
         leader = machine("a")

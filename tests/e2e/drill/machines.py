@@ -12,6 +12,7 @@ from pathlib import Path
 import netns
 from deploy_support import write
 from driver_support import busybox_layer
+from engines import dockerd_command
 from harness import until
 from installed import Machine
 from private_network import Place
@@ -68,7 +69,7 @@ serve() {
   done
 }
 wait_for /run/network
-serve docker "dockerd --data-root=$PWD/docker --cgroup-parent=/$2 --shutdown-timeout=1" docker.log &
+serve docker "$2" docker.log &
 until docker version > /dev/null 2>&1; do sleep 0.5; done
 wait_for agent.enabled
 serve agent "$(sed -n 's/^ExecStart=//p' etc/systemd/system/nomad-lite.service)" "../$1.log"
@@ -114,7 +115,8 @@ class Computer(Machine):
         (self.root / "booted").unlink(missing_ok=True)
         unshare = ["unshare", "--net", "--mount", "--pid", "--uts", "--fork", "--kill-child", "--mount-proc"]
         with open(self.root / "init.log", "ab") as log:
-            command = [*unshare, "bash", "-c", INIT, "init", self.name, f"{Path(self.room.folder).name}-{self.name}"]
+            dockerd = dockerd_command(self.root / "docker", f"--cgroup-parent=/{Path(self.room.folder).name}-{self.name}", "--shutdown-timeout=1", storage=None)
+            command = [*unshare, "bash", "-c", INIT, "init", self.name, " ".join(dockerd)]
             self.popen = subprocess.Popen(command, cwd=self.root, env=self.environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         until(f"{self.name} to boot", (self.root / "booted").exists)
         self.init = int(subprocess.check_output(["pgrep", "-P", str(self.popen.pid)]))

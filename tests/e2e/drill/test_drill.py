@@ -14,7 +14,7 @@ from deploy_support import write
 from drill.machines import OUTSIDE, Room
 from drill.observers import SHOP, Client
 from drill.steps import STEPS, Drill
-from drivers.test_driver_docker import usable
+from engines import usable
 from observability.test_notifications import Webhook
 from s3_server import S3Server
 from volumes.test_postgres_recovery import store_file

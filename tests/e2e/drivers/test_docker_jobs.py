@@ -7,7 +7,7 @@ import textwrap
 
 import pytest
 from driver_support import events, kill_process, output, purge, run, start_agent, wait_driver, wait_output
-from drivers.test_driver_docker import IMAGE, RealEngine, usable
+from engines import IMAGE, RealEngine, usable
 from harness import Cluster, until
 
 QUIET = '  options = {\n    "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean"\n  }\n'

@@ -2,118 +2,21 @@
 
 The image is made from Debian's busybox-static by `import`: no registry is needed. Numbers in names are those of the malicious-tenant cases.
 """
-import http.client
 import json
 import os
 import shutil
 import signal
-import socket
 import subprocess
-import tarfile
 import tempfile
 import time
 
 import pytest
 from driver_support import (ONE_CARD, Cards, Image, ImageRegistry, contract, ends_while_the_agent_is_away, events, finished, job, kill_process, nothing_left, output, purge, refusal,
                             restart, run, running, start_agent, stop, wait_cards, wait_driver, wait_output)
+from engines import IMAGE, RealEngine, usable
 from harness import Cluster, until
 
-IMAGE = "nomad-lite-test/busybox:1"
 BRIDGE = f"nleng{os.getpid() % 100000}"
-
-
-class UnixConnection(http.client.HTTPConnection):
-    def __init__(self, path):
-        super().__init__("engine")
-        self.path = path
-
-    def connect(self):
-        self.sock = socket.socket(socket.AF_UNIX)
-        self.sock.settimeout(60)
-        self.sock.connect(self.path)
-
-
-class RealEngine:
-    """A dockerd or a podman service on a socket in `folder`."""
-
-    def __init__(self, name, folder):
-        self.name = name
-        self.folder = folder
-        self.socket = os.path.join(folder, name + ".sock")
-        self.process = None
-        self.start()
-
-    def start(self):
-        log = open(os.path.join(self.folder, self.name + ".log"), "ab")
-        if self.name == "docker":
-            command = ["dockerd", "--data-root", self.folder + "/data", "--exec-root", self.folder + "/exec", "--pidfile", self.folder + "/pid",
-                       "-H", "unix://" + self.socket, "--bridge", "none", "--iptables=false", "--storage-driver", "vfs"]
-        else:
-            command = ["podman", "--root", self.folder + "/data", "--runroot", self.folder + "/run", "--cgroup-manager", "cgroupfs",
-                       "--runtime", "runc", "system", "service", "--time=0", "unix://" + self.socket]
-        # podman's monitor writes a file where the service runs.
-        self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL, cwd=self.folder)
-        log.close()
-        until(f"{self.name} to answer", self.answers, 60)
-
-    def answers(self):
-        if self.process.poll() is not None:
-            with open(os.path.join(self.folder, self.name + ".log"), encoding="utf-8", errors="replace") as f:
-                raise AssertionError(f"{self.name} ended with {self.process.returncode}:\n{f.read()[-2000:]}")
-        try:
-            return self.call("GET", "/version")
-        except OSError:
-            return None
-
-    def call(self, method, path, body=None, content="application/json"):
-        connection = UnixConnection(self.socket)
-        try:
-            connection.request(method, path, body=body, headers={"Content-Type": content})
-            text = connection.getresponse().read()
-        finally:
-            connection.close()
-        try:
-            return json.loads(text) if text else None
-        except ValueError:
-            return text.decode(errors="replace")
-
-    def load_image(self):
-        with tempfile.TemporaryDirectory() as folder:
-            tar = os.path.join(folder, "image.tar")
-            root = os.path.join(folder, "root")
-            os.makedirs(root + "/bin")
-            os.makedirs(root + "/tmp")
-            shutil.copy(shutil.which("busybox"), root + "/bin/busybox")
-            for tool in ("sh", "sleep", "cat", "echo", "id", "grep", "ls", "hostname", "wget", "nc", "httpd", "true", "mount", "touch", "tail"):
-                os.symlink("busybox", f"{root}/bin/{tool}")
-            with tarfile.open(tar, "w") as t:
-                t.add(root, arcname=".")
-            if self.name == "docker":
-                with open(tar, "rb") as f:
-                    self.call("POST", "/images/create?fromSrc=-&repo=nomad-lite-test/busybox&tag=1", f.read(), "application/x-tar")
-            else:
-                subprocess.run(["podman", "--root", self.folder + "/data", "--runroot", self.folder + "/run", "--cgroup-manager", "cgroupfs",
-                                "import", tar, IMAGE], check=True, capture_output=True)
-
-    def containers(self):
-        return self.call("GET", "/containers/json?all=1")
-
-    def stop(self):
-        for one in self.containers() or []:
-            self.call("DELETE", f"/containers/{one['Id']}?force=true")
-        kill_process(self.process)
-
-
-def usable(name):
-    """Why the engine cannot be tested here, or ''."""
-    program = "dockerd" if name == "docker" else "podman"
-    if os.geteuid() != 0:
-        return "engines are started by root"
-    if not shutil.which(program):
-        return f"{program} is not installed"
-    if not shutil.which("busybox"):
-        return "busybox-static is not installed"
-    return ""
 
 
 @pytest.fixture(scope="module", params=["docker", "podman"])

@@ -8,9 +8,9 @@ import tempfile
 
 import pytest
 from driver_support import Image, busybox_layer, finished, job, output, purge, run, start_agent, wait_driver
+from engines import RealEngine, usable
 from harness import DEADLINE, Cluster
 from test_driver_containerd import Containerd
-from test_driver_docker import RealEngine, usable
 
 PROBE = """id -u; id -g; grep -E 'Cap(Eff|Prm|Amb)' /proc/self/status
 ls -ln /data | busybox awk 'NR > 1 { print $1, $3, $4, $NF }'; cat /data/seed; echo > /data/new && echo written

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 from deploy_support import GIT
-from drivers.test_driver_docker import usable
+from engines import dockerd_command, usable
 from manual.test_manual import file_of, needs_namespaces
 from manual_pages import INSTALLED, MACHINE, block_of, page_lines, page_path, run_script, told, writing
 
@@ -23,7 +23,7 @@ DOCKERD = """mount -t tmpfs none /run
 unset DOCKER_HOST
 # Make queries to the machine's resolvers fail immediately instead of timing out.
 for resolver in $(awk '/^nameserver/ { print $2 }' /etc/resolv.conf); do ip route replace unreachable $resolver; done
-dockerd --storage-driver vfs > docker.log 2>&1 &
+""" + " ".join(dockerd_command("/var/lib/docker")) + """ > docker.log 2>&1 &
 dockerd=$!
 PS4='+ $SECONDS s: '
 # Stop the agent before its engine, as systemd does. Otherwise it may wait for a removal that never finishes.

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 from backup_support import TIMEOUT
-from drivers.test_driver_docker import usable
+from engines import usable
 from harness import E2E, ROOT
 from manual.test_manual import file_of, needs_namespaces
 from manual.test_manual_containers import DOCKERD, page

@@ -17,7 +17,7 @@ import types
 import pytest
 from backup_support import shell, static_volumes
 from deploy_support import deploy, edit, write
-from drivers.test_driver_docker import IMAGE, RealEngine, usable
+from engines import IMAGE, RealEngine, usable
 from harness import BINARY, DEADLINE, Cluster, earlier_release, unmount_leftovers, until
 
 PROGRAMS = max(glob.glob("/usr/lib/postgresql/*/bin"), default="")
