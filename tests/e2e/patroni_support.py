@@ -88,9 +88,7 @@ class ReplicatedDatabase:
         with concurrent.futures.ThreadPoolExecutor() as pool:
             self.machines = sorted(pool.map(room.computer, [True] * 3), key=lambda one: one.number)
         self.terminal, *self.members = self.machines
-        self.terminal.cli("install")
-        self.terminal.config.write_text(self.terminal.config.read_text().replace("private_network = false", "private_network = true"))
-        until("the first node", self.terminal.start().ready_nodes)
+        self.terminal.install_first()
         for machine in self.members:
             machine.install(*self.terminal.invite("-server"))
         for machine in self.machines:

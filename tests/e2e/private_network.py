@@ -124,7 +124,7 @@ class Host(Machine, Place):
     def __init__(self, site, name, namespace, address, config=""):
         Machine.__init__(self, site, name, config, ("nsenter", f"--net=/run/netns/{namespace}"))
         Place.__init__(self, namespace)
-        self.address, self.stopped = address, False
+        self.address = address
         self.router = Place(f"nomad-router-{os.stat(f'/run/netns/{namespace}').st_ino}")
         self.tunnel = "nlwg" + self.router.namespace.split("-")[-1]
         self.key = self.root / "var/lib/nomad-lite/client/private-network/key"
@@ -214,14 +214,8 @@ class Site(netns.NetCluster):
         return host
 
     def install(self, network=True, servers=1):
-        self.server = self.hosts[0]
-        self.server.cli("install")
-        # Below a test root, `install` leaves the machine's network alone.
-        text = self.server.config.read_text()
-        assert "bootstrap_private_network = false" in text
-        self.server.config.write_text(text.replace("private_network = false", f"private_network = {json.dumps(network)}"))
-        self.server.start()
-        until("the first node", lambda: self.server.ready_nodes() and (not network or self.status()["Ready"]))
+        self.server = self.hosts[0].install_first(network)
+        until("the private network", lambda: not network or self.status()["Ready"])
         for host in self.hosts[1:]:
             host.install(*self.server.invite(*["-server"] * (host in self.hosts[:servers])))
         until("all nodes", lambda: len(self.server.ready_nodes()) == len(self.hosts))

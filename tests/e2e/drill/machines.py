@@ -4,7 +4,6 @@ import contextlib
 import glob
 import os
 import shutil
-import signal
 import subprocess
 import threading
 from pathlib import Path
@@ -43,22 +42,19 @@ plugin "docker" {
   }
 }
 """
-# Process 1. Like systemd, it restarts a service that exits, unless the service was stopped.
-INIT = """set -e
-mount -t tmpfs -o mode=755 none /run
+SET_UP = """mount -t tmpfs -o mode=755 none /run
 resolver=$(readlink -m /etc/resolv.conf)
 [ -e "$resolver" ] || install -D /dev/null "$resolver"
 mount --bind resolv.conf "$resolver"
 mkdir -p /var/lib/cni var/lib/cni
 mount --bind var/lib/cni /var/lib/cni
-hostname "$1"
 cat /proc/sys/kernel/random/uuid > /run/boot_id
 mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
 # Docker sets the FORWARD policy only if it has to enable forwarding.
 sysctl -qw net.ipv4.ip_forward=0
-touch booted
-set +e
-wait_for() { until [ -e "$1" ]; do sleep 0.3; done; }
+"""
+# Like systemd, this restarts a service that exits, unless the service was stopped.
+SERVICES = """wait_for() { until [ -e "$1" ]; do sleep 0.3; done; }
 serve() {
   while wait_for "$1.enabled"; do
     sh -c "exec $2" >> "$3" 2>&1 &
@@ -69,10 +65,10 @@ serve() {
   done
 }
 wait_for /run/network
-serve docker "$2" docker.log &
+serve docker "%s" docker.log &
 until docker version > /dev/null 2>&1; do sleep 0.5; done
 wait_for agent.enabled
-serve agent "$(sed -n 's/^ExecStart=//p' etc/systemd/system/nomad-lite.service)" "../$1.log"
+serve agent "$(sed -n 's/^ExecStart=//p' etc/systemd/system/nomad-lite.service)" "../$(hostname).log" &
 """
 
 
@@ -83,7 +79,7 @@ class Computer(Machine):
         super().__init__(room, f"m{number}", SETTINGS % f"{Path(room.folder).name}-m{number}.slice" + room.settings)
         self.room, self.number, self.is_server = room, number, is_server
         self.address, self.cable = f"{SUBNET}.{number}", f"v{number}"
-        self.faults, self.is_lost, self.init, self.stopped = {}, False, None, False
+        self.faults, self.is_lost = {}, False
         self.environment = {key: value for key, value in self.environment.items() if "proxy" not in key.lower() and not key.startswith("DOCKER_")}
         self.environment |= {"HOME": str(self.root), "TZ": "UTC"}
         self.disk = self.root / "var/lib"
@@ -95,9 +91,7 @@ class Computer(Machine):
         netns.run("mount", "-o", "loop,nobarrier,noinit_itable", image, str(self.disk))
         self.leave_free(FREE_BYTES)
         write(self.root, {"resolv.conf": f"nameserver {OUTSIDE}\n", "docker.enabled": ""})
-        Path(self.log_path).touch()
         self.power_on()
-        room.servers.append(self)
         until(f"Docker on {self.name}", lambda: self.sh("docker version", check=False).returncode == 0)
         self.sh("docker import - shop:broken", input=busybox_layer())
         netns.run(*self.before, "docker", "--host=unix:///run/docker.sock", "import", *map(str, room.image), "postgres:17")
@@ -112,15 +106,8 @@ class Computer(Machine):
         return done
 
     def power_on(self):
-        (self.root / "booted").unlink(missing_ok=True)
-        unshare = ["unshare", "--net", "--mount", "--pid", "--uts", "--fork", "--kill-child", "--mount-proc"]
-        with open(self.root / "init.log", "ab") as log:
-            dockerd = dockerd_command(self.root / "docker", f"--cgroup-parent=/{Path(self.room.folder).name}-{self.name}", "--shutdown-timeout=1", storage=None)
-            command = [*unshare, "bash", "-c", INIT, "init", self.name, " ".join(dockerd)]
-            self.popen = subprocess.Popen(command, cwd=self.root, env=self.environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        until(f"{self.name} to boot", (self.root / "booted").exists)
-        self.init = int(subprocess.check_output(["pgrep", "-P", str(self.popen.pid)]))
-        self.before = ["nsenter", f"--target={self.init}", "--net", "--mount", "--pid", "--uts", f"--wdns={self.room.project}"]
+        dockerd = dockerd_command(self.root / "docker", f"--cgroup-parent=/{Path(self.room.folder).name}-{self.name}", "--shutdown-timeout=1", storage=None)
+        self.boot(SET_UP, SERVICES % " ".join(dockerd), directory=self.room.project)
         peer = f"peer name eth0 address 02:00:00:00:00:{self.number:02x} netns {self.init}"
         self.room.outside.sh(f"ip link add {self.cable} up {'' if 'cable' in self.faults else 'master br0'} type veth {peer}")
         self.sh("ip link set lo up; ip link set eth0 up")
@@ -131,9 +118,7 @@ class Computer(Machine):
         """The cable goes first, so that the other machines see no connection close. Unlike a real power cut, this loses no cached write."""
         if self.init:
             self.room.outside.sh(f"ip link delete {self.cable}")
-            os.kill(self.init, signal.SIGKILL)
-            self.popen.wait()
-            self.init = None
+            self.halt()
 
     def set_address(self, address):
         self.sh(f"ip -4 address flush dev eth0; ip address add {address}/24 dev eth0; ip route replace default via {OUTSIDE}")

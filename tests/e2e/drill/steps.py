@@ -49,11 +49,7 @@ class Drill(Judge):
     def set_up(self):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             first, *others = sorted(pool.map(self.room.computer, self.roles), key=lambda one: (not one.is_server, one.number))
-        self.must("install", on=first)
-        # Below a test root, `install` leaves the private network off.
-        first.config.write_text(first.config.read_text().replace("private_network = false", "private_network = true"))
-        self.members.append(first.start())
-        until("the first node", first.ready_nodes)
+        self.members.append(first.install_first())
         for machine in others:
             self.join(machine)
         self.must("operator", "store", "apply", "s3.hcl")

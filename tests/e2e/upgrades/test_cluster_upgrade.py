@@ -10,7 +10,7 @@ import netns
 import pytest
 from drill.observers import HOST, SHOP, Client
 from harness import BINARY, earlier_release, until
-from managed_machines import CRASHES, SSHD, ManagedMachine, variant
+from installed import CRASHES, SSHD, ManagedMachine, variant
 from postgres_support import PROGRAMS
 from private_network import Place, Site, long_test
 
@@ -77,7 +77,7 @@ class Shop:
     """The cluster's jobs, and visitors who place orders through every machine."""
 
     def __init__(self, machines, client):
-        self.machines, self.client, self.cli = machines, client, machines[0].cli
+        self.machines, self.client, self.cli = machines, client, machines[0].installed_cli
         self.cli("job", "run", "-", given=DATABASE)
         self.deploy("1")
         for machine in machines:
@@ -115,12 +115,12 @@ class Shop:
 
 def install_the_last_release(first, *others):
     first.run(os.path.abspath(OLD), "install")
-    until("the first node", lambda: "ready" in first.cli("node", "status", code=None))
+    until("the first node", lambda: "ready" in first.installed_cli("node", "status", code=None))
     for other in others:
-        (line,) = [line for line in first.cli("cluster", "invite", "-server").splitlines() if line.startswith("nomad-lite install")]
+        (line,) = [line for line in first.installed_cli("cluster", "invite", "-server").splitlines() if line.startswith("nomad-lite install")]
         other.run(os.path.abspath(OLD), *line.split()[1:])
-    until("three voters", lambda: first.cli("operator", "raft", "list-peers", code=None).count("true") == 3, 90)
-    until("the links", lambda: first.cli("network", "status", code=None).count("2 direct") == 3, 90)
+    until("three voters", lambda: first.installed_cli("operator", "raft", "list-peers", code=None).count("true") == 3, 90)
+    until("the links", lambda: first.installed_cli("network", "status", code=None).count("2 direct") == 3, 90)
 
 
 @long_test
@@ -131,7 +131,7 @@ def test_three_machines_of_the_last_release_are_upgraded_over_ssh():
         key, outside = Path(site.folder, "key"), Place(site.namespaces[0])
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
         outside.sh(f"ip address add {site.subnet}.254/24 dev br0")
-        machines = a, b, c = [stack.enter_context(ManagedMachine(site.folder, name, f"nl{site.tag}-{n}", key, PUBLISH)) for n, name in enumerate("abc", 1)]
+        machines = a, b, c = [ManagedMachine(site, name, f"nl{site.tag}-{n}", key, PUBLISH) for n, name in enumerate("abc", 1)]
         for number, machine in enumerate(machines, 1):
             machine.number, machine.address = number, f"{site.subnet}.{number}"
         options = (f"IdentityFile={key}", "StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "LogLevel=ERROR")
@@ -149,11 +149,11 @@ def test_three_machines_of_the_last_release_are_upgraded_over_ssh():
             shop.deploy("2")
         with shop.step("a drain", replaces_tasks=True):
             node = next(one["NodeID"] for one in shop.running() if one["NodeName"] != b.name)
-            a.cli("node", "drain", "-enable", "-yes", node)
+            a.installed_cli("node", "drain", "-enable", "-yes", node)
             until("the replacement", lambda: sum(one["NodeID"] != node for one in shop.running()) == 3)
-            a.cli("node", "eligibility", "-enable", node)
+            a.installed_cli("node", "eligibility", "-enable", node)
         with shop.step("the rollback", restarts_old_dns=True):
-            a.cli(*upgrade, "-rollback")
+            a.installed_cli(*upgrade, "-rollback")
             assert all_run(OLD)
         with shop.step("a program that crashes", restarts_old_dns=True):
             assert "which is running again" in a.run(variant(site.folder, CRASHES), *upgrade, code=1) and all_run(OLD)
@@ -161,15 +161,15 @@ def test_three_machines_of_the_last_release_are_upgraded_over_ssh():
             a.run(BINARY, *upgrade)
             assert all_run(BINARY)
         with shop.step("raising the feature level"):
-            a.cli("cluster", "upgrade", "-finalize")
-            assert "the upgrade is final" in a.cli(*upgrade, "-rollback", code=1) and all_run(BINARY)
+            a.installed_cli("cluster", "upgrade", "-finalize")
+            assert "the upgrade is final" in a.installed_cli(*upgrade, "-rollback", code=1) and all_run(BINARY)
         with shop.step("an upgrade between two new builds"):
             newer = variant(site.folder, b"newer")
             a.run(newer, *upgrade)
             assert all_run(newer)
         with shop.step("a refused restart"):
             c.run("systemctl", "stop", "nomad-lite")
-            until("the leader to miss it", lambda: "server c.global" in a.cli("top", "-once", code=None), 60)
+            until("the leader to miss it", lambda: "server c.global" in a.installed_cli("top", "-once", code=None), 60)
             assert "these servers are down: c.global" in a.run(BINARY, "install", code=1) and a.runs(newer)
             c.run("systemctl", "restart", "nomad-lite")
         print(f"all {len(shop.client.confirmed)} confirmed rows are there")

@@ -2,7 +2,7 @@
 import netns
 import pytest
 from harness import BINARY, Cluster, earlier_release, until
-from managed_machines import CRASHES, ManagedMachine, variant
+from installed import CRASHES, ManagedMachine, variant
 from private_network import Site
 
 OLD = earlier_release("6f2c3d3")
@@ -32,9 +32,9 @@ class Calls:
 
     def __init__(self, server, server_name, caller, caller_name):
         self.caller = caller
-        server.cli("job", "run", "-detach", "-", given=JOB % ("db", server_name, *DATABASE))
-        until("the service", lambda: "5432" in server.cli("service", "info", "db", code=None))
-        server.cli("job", "run", "-detach", "-", given=JOB % ("web", caller_name, *CALLER))
+        server.installed_cli("job", "run", "-detach", "-", given=JOB % ("db", server_name, *DATABASE))
+        until("the service", lambda: "5432" in server.installed_cli("service", "info", "db", code=None))
+        server.installed_cli("job", "run", "-detach", "-", given=JOB % ("web", caller_name, *CALLER))
         self.failures()
 
     def lines(self):
@@ -49,11 +49,12 @@ class Calls:
 
 @needs_namespaces
 def test_one_machine_is_upgraded_and_rolled_back_without_a_failed_call():
-    with Site(1) as site, ManagedMachine(site.folder, "a", f"nl{site.tag}-1") as a:
+    with Site(1) as site:
+        a = ManagedMachine(site, "a", f"nl{site.tag}-1")
         newer, broken = variant(site.folder, b"newer"), variant(site.folder, CRASHES)
         a.run(BINARY, "install")
         assert "reserved {\n    memory = " in (a.root / "etc/nomad.d/nomad.hcl").read_text()
-        assert "no previous program" in a.cli("install", "-rollback", code=1)
+        assert "no previous program" in a.installed_cli("install", "-rollback", code=1)
         calls = Calls(a, "a", a, "a")
         failed = calls.failures()
 
@@ -63,7 +64,7 @@ def test_one_machine_is_upgraded_and_rolled_back_without_a_failed_call():
         assert "which is running again" in said and "stopped at a" in said and a.runs(newer)
         # The failed attempt has not replaced the previous program. Nor does one that ends on a full disk, and leaves this link.
         a.run("ln", "/usr/local/bin/nomad-lite", "/usr/local/lib/nomad-lite/replaced")
-        a.cli("cluster", "upgrade", "-rollback")
+        a.installed_cli("cluster", "upgrade", "-rollback")
         assert a.runs(BINARY) and "no machine runs this" in a.run(newer, "cluster", "upgrade", "-rollback", code=1)
         assert calls.failures() == failed and calls.lines().count("started") == 2
 
