@@ -4,39 +4,27 @@ import concurrent.futures
 import json
 import os
 import shutil
-import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import official_images  # type: ignore[import-not-found]
 from backup_support import TIMEOUT, static_volumes  # type: ignore[import-not-found]
 from drill.machines import Room  # type: ignore[import-not-found]
 from harness import BINARY, ROOT, until  # type: ignore[import-not-found]
 from manual_pages import block_of  # type: ignore[import-not-found]
-from postgres_support import PROGRAMS  # type: ignore[import-not-found]
 
 PATRONI = os.environ.get("NL_PATRONI", "")
 # A stand-in for the example's Dockerfile, from this machine's programs.
-IMAGE = """mkdir -p usr/{bin,lib,lib64} etc var/lib/postgresql
-mkdir -m 1777 tmp run
-for name in bin lib lib64; do ln -s usr/$name $name; done
-ln -s ../run var/run
-mkdir -m 1777 run/postgresql
-cp "$(command -v busybox)" "$(command -v socat)" usr/bin
-for name in $(busybox --list); do ln -s busybox usr/bin/$name 2> /dev/null || true; done
-printf 'root:x:0:0::/:/bin/sh\\npostgres:x:999:999::/tmp:/bin/sh\\n' > etc/passwd
-printf 'root:x:0:\\npostgres:x:999:\\n' > etc/group
-python=$(readlink -f $VENV/bin/python3)
+IMAGE = """venv=%s
+python=$(readlink -f $venv/bin/python3)
 library=$($python -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')
-programs=$(echo $PROGRAMS/{postgres,initdb,psql,pg_{ctl,isready,controldata,basebackup,rewind,waldump,amcheck}})
-modules=$(echo $($PROGRAMS/pg_config --pkglibdir)/{plpgsql,dict_snowball,libpqwalreceiver,amcheck}.so)
-tar -c --exclude={pip,setuptools,test,'config-3*',doc,man,locale,terminfo} $VENV $python /usr/bin/python3 $library $programs $modules \\
-  $($PROGRAMS/pg_config --sharedir) /usr/share/zoneinfo/{UTC,Etc} 2> /dev/null | tar -x --keep-directory-symlink
-for file in $(ldd $python $library/lib-dynload/*.so $programs $modules usr/bin/{socat,busybox} 2> /dev/null | grep -oE '\\s/[^ :]+' | sort -u); do
-  install -D $file ./$(realpath -s $file)
-done
-tar -cf ../image.tar .
+tar -c --exclude={pip,setuptools,test,'config-3*'} $venv $python /usr/bin/python3 $library 2> /dev/null | tar -x --keep-directory-symlink
+add_libraries_of $python $library/lib-dynload/*.so
+add_programs /usr/bin/socat
+ln -s $venv/bin/patroni{,ctl} usr/local/bin
+printf '#!/bin/sh\\nexec %%s "$@"\\n' $venv/bin/python3 | install /dev/stdin usr/local/bin/python3
 """
 # It prints each row that the database has confirmed, and when.
 WRITER = """job "shop" {
@@ -81,9 +69,7 @@ class ReplicatedDatabase:
         self.room = room
         folder, venv = Path(room.folder), Path(PATRONI).parents[1]
         shutil.copytree(Path(ROOT, "examples", "patroni"), room.project, dirs_exist_ok=True)
-        (folder / "image").mkdir()
-        subprocess.run(["bash", "-ec", IMAGE], cwd=folder / "image", env=dict(os.environ, VENV=str(venv), PROGRAMS=PROGRAMS), check=True)
-        room.image = ["-c", f"ENV PATH={venv}/bin:{PROGRAMS}:/bin", folder / "image.tar"]
+        room.images = [official_images.postgres(name="patroni:17", script=IMAGE % venv)]
         room.settings = f"client {{\n{static_volumes(shared=folder / 'store')}}}\n"
         with concurrent.futures.ThreadPoolExecutor() as pool:
             self.machines = sorted(pool.map(room.computer, [True] * 3), key=lambda one: one.number)
@@ -91,8 +77,6 @@ class ReplicatedDatabase:
         self.terminal.install_first()
         for machine in self.members:
             machine.install(*self.terminal.invite("-server"))
-        for machine in self.machines:
-            machine.sh("docker tag postgres:17 patroni:17")
         until("three voters", lambda: [one["Voter"] for one in self.terminal.get("/v1/operator/raft/configuration")["Servers"]] == [True] * 3)
         until("the nodes", lambda: len(self.terminal.ready_nodes()) == 3)
         self.follow_guide('for node in db1 db2; do sed')

@@ -6,14 +6,13 @@ import re
 import shutil
 import threading
 
+import official_images
 import pytest
 from compose_site import application_layer, compose_program, docker_site
-from deploy.test_deploy_containers import postgres_image
 from deploy_support import commit, edit, git, write
 from driver_support import Image, ImageRegistry
 from harness import BINARY, earlier_release, until
 from private_network import Place, long_test
-from volumes.test_compose_data import PROGRAMS
 
 OLD = earlier_release("6f2c3d3")
 
@@ -192,15 +191,14 @@ SHOP = """services:
     restart: always
     environment: &database {PGHOST: db, PGUSER: shop, PGPASSWORD: "${PASSWORD}"}
   worker:
-    image: postgres:17
+    image: local/worker:1
     command: [sh, -c, "trap exit TERM; while sleep 1; do psql -qc 'create table if not exists beats (); insert into beats default values'; done"]
     restart: always
     environment: *database
   db:
     image: postgres:17
     restart: always
-    stop_signal: SIGINT
-    environment: {POSTGRES_USER: shop, POSTGRES_PASSWORD: "${PASSWORD}", PGDATA: /var/lib/postgresql/data}
+    environment: {POSTGRES_USER: shop, POSTGRES_PASSWORD: "${PASSWORD}"}
     volumes: ["data:/var/lib/postgresql/data"]
 volumes: {data: {}}
 """
@@ -212,16 +210,16 @@ WEB = "mkdir -p /tmp/cgi-bin; cp /visit /tmp/cgi-bin; chmod +x /tmp/cgi-bin/visi
 
 
 @long_test
-@pytest.mark.skipif(not PROGRAMS, reason="needs PostgreSQL")
+@pytest.mark.skipif(not official_images.POSTGRES_PROGRAMS, reason="needs PostgreSQL")
 def test_a_running_project_moves_to_two_machines_and_is_updated_under_requests(tmp_path):
     compose_program()
-    *changes, archive = postgres_image(tmp_path, {"visit": VISIT, "web": WEB})
     with docker_site("ab") as (site, hosts):
         home, outsider = hosts[0], Place(f"nl{site.tag}-3")
         for host in hosts:
-            host.docker("import", *changes, archive, "postgres:17")
+            host.machine.engine.load(official_images.postgres())
+            host.machine.engine.load(official_images.application("local/worker:1"))
         for number in "12":
-            home.docker("import", *changes, "-c", f"ENV EDITION={number}", "-c", 'CMD ["sh", "/web"]', archive, f"local/shop:{number}")
+            home.machine.engine.load(official_images.application(f"local/shop:{number}", {"visit": VISIT, "web": WEB}, ["sh", "/web"], EDITION=number))
 
         def visit(address):
             return outsider.sh(f"curl -sm 20 --noproxy '*' -H 'Host: shop.test' http://{address}/cgi-bin/visit || true")

@@ -6,51 +6,27 @@ import subprocess
 import tempfile
 import types
 
+import official_images
 import pytest
 from backup_support import shell, wait_status
 from deploy.test_deploy_docker import SERVE
 from deploy_support import commit, deploy, edit, git, last_line, visit, write
 from engines import IMAGE, BridgedEngine, usable
 from harness import Cluster, unmount_leftovers, until
-from volumes.test_compose_data import POSTGRES_IMAGE, PROGRAMS
 
-# The behavior of the official image on which the generated job relies.
-# It starts as root, runs a temporary server first, and has its socket in the default place.
-ENTRY = """#!/bin/sh -e
-[ "$1" = postgres ] || exec "$@"
-if [ "$(id -u)" = 0 ]; then
-  mkdir -p "$PGDATA"; chown -R 999 "$PGDATA"; chmod 700 "$PGDATA"
-  exec gosu 999:999 "$0" "$@"
-fi
-if [ ! -s "$PGDATA/PG_VERSION" ]; then
-  echo "$POSTGRES_PASSWORD" > /tmp/password
-  initdb --no-sync --wal-segsize=1 -U "$POSTGRES_USER" --pwfile=/tmp/password
-  echo "host all all all scram-sha-256" >> "$PGDATA/pg_hba.conf"
-  pg_ctl start -o "-h ''"; psql -U "$POSTGRES_USER" -c "create database $POSTGRES_USER" postgres; pg_ctl stop
-fi
-exec postgres -h '*' -c shared_buffers=8MB
-"""
-GOSU = '#!/bin/sh\nuser=$1; shift; exec /usr/bin/setpriv --reuid "${user%:*}" --regid "${user#*:}" --clear-groups "$@"\n'
-MORE_FILES = f"""mkdir -p -m 1777 var/run/postgresql
-busybox --list | while read -r name; do ln -sf busybox bin/"$name"; done; cp --remove-destination "$(command -v busybox)" bin
-chmod 755 bin/gosu
-cp -L --parents /usr/bin/setpriv $(ldd /usr/bin/setpriv | grep -o '\\s/\\S*') {PROGRAMS[:-3]}lib/amcheck.so /usr/share/postgresql/*/extension/amcheck* .
-tar -cf"""
-# The application uses the database's image, which saves a slow upload.
+# The application's image is on the node, which saves a slow upload.
 ORDERS = [
-    *("-image", "postgres:17", "-with", "postgres"),
+    *("-image", "orders:1", "-with", "postgres"),
     *("-release", "psql $DATABASE_URL -c 'create table if not exists t (); insert into t default values'"),
     *("-command", "psql $DATABASE_URL -Atc 'select count(*) from t' > /tmp/index.html; trap exit TERM; busybox httpd -f -p $PORT -h /tmp & wait"),
 ]
 
-pytestmark = pytest.mark.skipif(bool(usable("docker")) or not PROGRAMS, reason="needs docker and PostgreSQL")
+pytestmark = pytest.mark.skipif(bool(usable("docker")) or not official_images.POSTGRES_PROGRAMS, reason="needs docker and PostgreSQL")
 
 
-def postgres_image(directory, files=None):
-    """Packs a stand-in for the official image with these additional files, and returns the arguments for `docker import`."""
-    script = POSTGRES_IMAGE.replace("psql}", "psql,pg_isready,pg_ctl,pg_basebackup,pg_amcheck,pg_dump}").replace("tar -cf", MORE_FILES)
-    subprocess.run(["bash", "-ec", script], cwd=write(directory / "image", {"bin/entry": ENTRY, "bin/gosu": GOSU, **(files or {})}), check=True)
-    return ["-c", f"ENV PATH=/bin:{PROGRAMS}", "-c", 'ENTRYPOINT ["/bin/entry"]', "-c", 'CMD ["postgres"]', directory / "postgres.tar"]
+def load_images_of_orders(engine):
+    engine.load(official_images.postgres())
+    engine.load(official_images.application("orders:1"))
 
 
 @pytest.fixture(scope="module")
@@ -71,13 +47,14 @@ def world():
         server.api().wait("docker", "/v1/nodes", lambda nodes: any(n["Drivers"].get("docker", {}).get("Healthy") for n in nodes))
         yield types.SimpleNamespace(
             server=server,
+            engine=engine,
             docker=lambda *words: subprocess.run(["docker", "-H", host, *words], check=True, capture_output=True),
             deploy=lambda where, *flags, **more: deploy(server, where, *flags, DOCKER_HOST=host, **more),
         )
 
 
 def test_a_database_keeps_its_data_and_password(world, tmp_path):
-    world.docker("import", *postgres_image(tmp_path), "postgres:17")
+    load_images_of_orders(world.engine)
     server, api, shop = world.server, world.server.api(), write(tmp_path / "shop", {"README": ""})
     done = world.deploy(shop, *ORDERS)
     password = api.get("/v1/var/nomad/jobs/shop-postgres")["Items"]["password"]

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from balancer_support import Balancer
-from deploy.test_deploy_containers import ORDERS, postgres_image
+from deploy.test_deploy_containers import ORDERS, load_images_of_orders
 from deploy.test_deploy_guards import server as http_server
 from deploy_support import deploy, edit, write
 from driver_support import wait_driver
@@ -96,12 +96,11 @@ def test_no_request_fails_during_twenty_deployments(tmp_path):
 
 
 def test_a_database_and_its_migrations_through_a_follower_of_an_installed_cluster(tmp_path):
-    image = postgres_image(tmp_path)
     with Site(2) as site:
 
         def machine(name):
             host = site.machine_with_engine(name)
-            subprocess.run(["docker", "import", *image, "postgres:17"], env=host.environment, check=True)
+            load_images_of_orders(host.engine)
             return host
 
         leader = machine("a")

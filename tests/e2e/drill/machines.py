@@ -10,7 +10,6 @@ from pathlib import Path
 
 import netns
 from deploy_support import write
-from driver_support import busybox_layer
 from engines import dockerd_command
 from harness import until
 from installed import Machine
@@ -93,9 +92,8 @@ class Computer(Machine):
         write(self.root, {"resolv.conf": f"nameserver {OUTSIDE}\n", "docker.enabled": ""})
         self.power_on()
         until(f"Docker on {self.name}", lambda: self.sh("docker version", check=False).returncode == 0)
-        self.sh("docker import - shop:broken", input=busybox_layer())
-        netns.run(*self.before, "docker", "--host=unix:///run/docker.sock", "import", *map(str, room.image), "postgres:17")
-        self.sh("docker tag postgres:17 shop:1; docker tag postgres:17 shop:2")
+        for archive in room.images:
+            self.sh(f"docker load -i {archive}")
 
     def __str__(self):
         return self.name
@@ -171,7 +169,7 @@ class Room(netns.NetCluster):
         self.outside = Place(self.namespaces[0])
         self.outside.sh(f"ip link set lo up; ip address add {OUTSIDE}/24 dev br0")
         self.project = write(Path(self.folder, "shop"), {"README": ""})
-        self.image, self.settings = [], ""
+        self.images, self.settings = [], ""
         self.machine_numbers, self.lock = iter(range(1, 100)), threading.Lock()
 
     def computer(self, is_server):

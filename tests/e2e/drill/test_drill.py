@@ -8,8 +8,8 @@ import time
 from pathlib import Path
 
 import netns
+import official_images
 import pytest
-from deploy.test_deploy_containers import PROGRAMS, postgres_image
 from deploy_support import write
 from drill.machines import OUTSIDE, Room
 from drill.observers import SHOP, Client
@@ -39,14 +39,15 @@ def steps_of(seed):
 def test_the_drill(seed, tmp_path):
     if reason := netns.why_not() or usable("docker"):
         pytest.skip(reason)
-    if not (PROGRAMS and all(map(shutil.which, ("restic", "nft")))):
+    if not (official_images.POSTGRES_PROGRAMS and all(map(shutil.which, ("restic", "nft")))):
         pytest.skip("needs PostgreSQL, restic and nftables")
     with contextlib.ExitStack() as stack:
         room = stack.enter_context(Room())
         with room.outside.entered():
             webhook = stack.enter_context(Webhook(OUTSIDE).listen())
             store = stack.enter_context(S3Server(room.folder, OUTSIDE))
-        room.image, room.settings = postgres_image(Path(room.folder), SHOP), NOTIFY % (OUTSIDE, webhook.port)
+        room.images = [official_images.postgres(), official_images.busybox("shop:broken"), *(official_images.application(f"shop:{n}", SHOP) for n in "12")]
+        room.settings = NOTIFY % (OUTSIDE, webhook.port)
         write(room.project, {"s3.hcl": store_file(store)})
         drill = Drill(seed, room, stack.enter_context(Client(room.outside)), webhook, store)
         try:

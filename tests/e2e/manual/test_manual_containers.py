@@ -3,21 +3,13 @@ import os
 import re
 import shutil
 
+import official_images
 import pytest
 from deploy_support import GIT
 from engines import dockerd_command, usable
 from manual.test_manual import file_of, needs_namespaces
 from manual_pages import INSTALLED, MACHINE, block_of, page_lines, page_path, run_script, told, writing
 
-# Imitates the entry point of the official PostgreSQL image for a non-root user.
-POSTGRES = """#!/bin/sh -e
-if [ ! -s "$PGDATA/PG_VERSION" ]; then
-  echo "$POSTGRES_PASSWORD" > /tmp/password
-  initdb --no-sync -U "$POSTGRES_USER" --pwfile=/tmp/password -A scram-sha-256
-  echo "host all all all scram-sha-256" >> "$PGDATA/pg_hba.conf"
-fi
-exec postgres -h '*' -k /tmp
-"""
 # A dockerd, and the folder `image` with busybox, of which images are made.
 DOCKERD = """mount -t tmpfs none /run
 unset DOCKER_HOST
@@ -34,14 +26,6 @@ cp "$(command -v busybox)" image/bin
 for tool in sh httpd wget sleep; do ln -s busybox image/bin/$tool; done
 echo 'nobody:x:65534:65534::/:/bin/sh' > image/etc/passwd
 until docker version > /dev/null 2>&1; do kill -0 $dockerd; sleep 0.1; done
-"""
-# Two images of this machine's programs: `base:1` is busybox, and `postgres:17` has Debian's PostgreSQL.
-DOCKER = DOCKERD + writing("entry", POSTGRES) + """tar -C image -c . | docker import - base:1
-programs=$(ls -d /usr/lib/postgresql/*/bin | tail -1)
-install entry image/bin
-cp -rL --parents $programs/{postgres,initdb} ${programs%bin}lib/{plpgsql,dict_snowball}.so /usr/share/postgresql/*/{*.*,tsearch_data,timezonesets,extension/plpgsql*} \\
-  /usr/share/zoneinfo/UTC $(ldd $programs/{postgres,initdb} | grep -o '\\s/\\S*' | sort -u) image
-tar -C image -c . | docker import -c "ENV PATH=/bin:$programs" -c 'ENTRYPOINT ["/bin/entry"]' - postgres:17
 """
 SETTINGS = """printf 'client { publish { http = "0.0.0.0:80" } }\\n' > /etc/nomad.d/publish.hcl
 visit() { curl -fsS --retry 60 --retry-delay 1 --retry-all-errors "$@" 2> /dev/null; }
@@ -108,8 +92,9 @@ def deploying():
 @needs_namespaces
 @pytest.mark.skipif(bool(usable("docker")) or not shutil.which("skopeo") or not os.path.isdir("/usr/lib/postgresql"), reason="needs docker, skopeo and PostgreSQL")
 def test_the_pages_run():
+    images = f"tar -C image -c . | docker import - base:1\ndocker load -i {official_images.postgres()}\n"
     said = run_script([
-        INSTALLED.replace(MACHINE, MACHINE + DOCKER + SETTINGS),
+        INSTALLED.replace(MACHINE, MACHINE + DOCKERD + images + SETTINGS),
         # A response shows that the containers are running sooner than the deployment does.
         COMPOSE, *page("compose.md", filled_in=[("job run shop.nomad.hcl\n", "job run -detach shop.nomad.hcl; visit 10.0.0.5:8080\n")]), WITH_A_VOLUME,
         *page("docker.md", filled_in=[("alpine:3", "base:1")]), "until nomad-lite job logs hello | grep hello; do sleep 0.1; done",

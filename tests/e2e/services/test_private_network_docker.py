@@ -5,24 +5,15 @@ import subprocess
 import threading
 from pathlib import Path
 
+import official_images
 import pytest
 from deploy_support import edit, write
 from harness import ROOT, until
 from private_network import Place, Site, long_test
-from volumes.test_compose_data import POSTGRES_IMAGE, PROGRAMS
 
 pytestmark = long_test
 SERVE = "echo %s > /tmp/index.html; httpd -p %s -h /tmp"
 FETCH = "until wget -qO- http://%s/; do sleep 0.5; done"
-# The behavior of the official image on which the manual's job relies.
-POSTGRES = """#!/bin/sh -e
-export PGDATA=/var/lib/postgresql/data
-if [ ! -s $PGDATA/PG_VERSION ]; then
-  initdb --no-sync --wal-segsize=1
-  echo "host all all all $POSTGRES_HOST_AUTH_METHOD" >> $PGDATA/pg_hba.conf
-fi
-exec postgres -h '*' -k /tmp -c shared_buffers=8MB
-"""
 SHOP = """mkdir /tmp/cgi-bin
 cat > /tmp/cgi-bin/index.cgi <<END
 #!/bin/sh
@@ -120,10 +111,9 @@ def test_the_connect_example_runs(site, tmp_path):
 
 
 def test_the_example_of_the_manual_survives_maintenance(site, tmp_path):
-    subprocess.run(["bash", "-ec", POSTGRES_IMAGE], cwd=write(tmp_path / "image", {"bin/entry": POSTGRES, "shop": SHOP}), check=True)
     for host in site.hosts:
-        for image, command in (("postgres:17", "/bin/entry"), ("example/shop:1", "/shop")):
-            docker(host, "import", "-c", f"ENV PATH=/bin:{PROGRAMS}", "-c", "USER 999:999", "-c", f'CMD ["sh", "{command}"]', tmp_path / "postgres.tar", image)
+        host.engine.load(official_images.postgres())
+        host.engine.load(official_images.application("example/shop:1", {"shop": SHOP}, ["sh", "/shop"], PGUSER="postgres"))
     text = re.search(r"```hcl\n(# shop.*?)```", Path(ROOT, "docs/guides/network.md").read_text(), re.S)[1]
     assert len(text.splitlines()) < 40
     follower = next(host for host in site.hosts if host.address not in site.server.api("/v1/status/leader"))

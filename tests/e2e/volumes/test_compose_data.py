@@ -4,7 +4,6 @@ With NL_OLD_BINARY (see test_upgrade.py), the project whose data is in a Docker 
 """
 
 import contextlib
-import glob
 import itertools
 import os
 import re
@@ -14,36 +13,21 @@ import tempfile
 import threading
 import types
 
+import official_images
 import pytest
 from backup_support import shell, static_volumes
 from deploy_support import deploy, edit, write
 from engines import IMAGE, RealEngine, usable
 from harness import BINARY, DEADLINE, Cluster, earlier_release, unmount_leftovers, until
 
-PROGRAMS = max(glob.glob("/usr/lib/postgresql/*/bin"), default="")
 OLD = earlier_release("3e21768")
-# Like the official image under `user:`, it cannot change the owner of its data directory.
-ENTRY = """#!/bin/sh -e
-[ -s /var/lib/postgresql/data/PG_VERSION ] || initdb --no-sync --wal-segsize=1 -U postgres -D /var/lib/postgresql/data
-exec postgres -D /var/lib/postgresql/data -h '' -k /tmp -c shared_buffers=8MB
-"""
-POSTGRES_IMAGE = f"""mkdir -p bin etc var/lib/postgresql/data
-mkdir -m 1777 tmp
-chown 999:999 var/lib/postgresql/data
-cp "$(command -v busybox)" bin
-ln -s busybox bin/sh
-echo 'postgres:x:999:999::/:/bin/sh' > etc/passwd
-cp -rL --parents {PROGRAMS}/{{postgres,initdb,psql}} {PROGRAMS[:-3]}lib/{{plpgsql,dict_snowball}}.so /usr/share/zoneinfo/UTC \\
-  /usr/share/postgresql/*/{{*.*,tsearch_data,timezonesets,extension/plpgsql*}} $(ldd {PROGRAMS}/{{postgres,initdb,psql}} | grep -o '\\s/\\S*' | sort -u) .
-chmod 755 . bin/entry
-tar -cf ../postgres.tar .
-"""
+# Under `user:`, the image cannot change the owner of its data directory.
 BLOG = """services:
   db:
-    image: postgres:test
+    image: postgres:17
     restart: always
-    stop_signal: SIGINT
-    environment: {VERSION: "0"}
+    user: "999:999"
+    environment: {VERSION: edition 0, POSTGRES_HOST_AUTH_METHOD: trust, POSTGRES_INITDB_ARGS: --wal-segsize=1}
     volumes: ["pgdata:/var/lib/postgresql/data"]
 volumes:
   pgdata:
@@ -136,7 +120,7 @@ class Orders:
 
     def sql(self, statement):
         """Runs a statement, and returns None if it fails."""
-        done = self.server.cli("alloc", "exec", "-i=false", "-t=false", "-job", "blog", "psql", "-h", "/tmp", "-U", "postgres", "-Atc", statement, check=False)
+        done = self.server.cli("alloc", "exec", "-i=false", "-t=false", "-job", "blog", "psql", "-h127.0.0.1", "-Upostgres", "-Atc", statement, check=False)
         return done.stdout if done.returncode == 0 else None
 
     def add(self):
@@ -169,14 +153,12 @@ class Orders:
         assert self.stored() >= self.confirmed
 
 
-@pytest.mark.skipif(not PROGRAMS or not shutil.which("restic"), reason="needs PostgreSQL and restic")
+@pytest.mark.skipif(not official_images.POSTGRES_PROGRAMS or not shutil.which("restic"), reason="needs PostgreSQL and restic")
 def test_postgresql_in_a_compose_project_loses_no_confirmed_row(tmp_path):
-    subprocess.run(["bash", "-ec", POSTGRES_IMAGE], cwd=write(tmp_path / "image", {"bin/entry": ENTRY}), check=True)
     with machines(3) as world:
         server, orders = world.server, Orders(world.server)
         for engine in world.engines.values():
-            changes = ["-c", f"ENV PATH=/bin:{PROGRAMS}", "-c", 'ENTRYPOINT ["/bin/entry"]', "-c", "USER 999:999"]
-            subprocess.run(["docker", "-H", "unix://" + engine.socket, "import", *changes, tmp_path / "postgres.tar", "postgres:test"], check=True, capture_output=True)
+            engine.load(official_images.postgres())
         blog = write(tmp_path / "blog", {"compose.yaml": BLOG})
         deploy(server, blog, "-detach")
         first = running(server, "blog")
@@ -188,7 +170,7 @@ def test_postgresql_in_a_compose_project_loses_no_confirmed_row(tmp_path):
             running(server, "blog", after=first)
         with orders.arriving():
             for version in (1, 2):
-                edit(blog / "blog.nomad.hcl", f'VERSION = "{version - 1}"', f'VERSION = "{version}"')
+                edit(blog / "blog.nomad.hcl", f'"edition {version - 1}"', f'"edition {version}"')
                 deploy(server, blog, "-detach")
             alloc = running(server, "blog")
         assert alloc["NodeName"] == first["NodeName"]
