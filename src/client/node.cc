@@ -680,14 +680,24 @@ std::vector<Uuid> Node::collectable() const {
     return out;
 }
 
-std::vector<Uuid> Node::superseded() const {
-    std::vector<Uuid> out;
+AllocRunner* Node::disk_to_delete(const DiskRoom& room) {
+    // A superseded disk may be the only copy of its data, so a percentage is no reason to lose it.
+    if (room.free_bytes >= kShortOfDiskBytes) {
+        return nullptr;
+    }
+    AllocRunner* largest = nullptr;
+    std::uint64_t attainable = room.free_bytes;
     for (const Uuid& id : finished_) {
-        if (runners_.at(id)->has_superseded_disk()) {
-            out.push_back(id);
+        AllocRunner& r = *runners_.at(id);
+        if (!r.has_superseded_disk()) {
+            continue;
+        }
+        attainable += r.superseded_disk_bytes();
+        if (largest == nullptr || r.superseded_disk_bytes() > largest->superseded_disk_bytes()) {
+            largest = &r;
         }
     }
-    return out;
+    return attainable >= kShortOfDiskBytes ? largest : nullptr;
 }
 
 void Node::collect_garbage(std::size_t keep, Effects& out) {
@@ -833,22 +843,13 @@ void Node::handle(const DiskRoom& event, Effects& out) {
     if (!full) {
         return;
     }
-    // A machine may stay above the threshold for years, and a superseded disk may be the only copy
-    // of its data.
-    const auto is_critical = [](double used, double threshold) {
-        return used > (threshold + 100) / 2;
-    };
-    const bool is_short = event.free_bytes < kShortOfDiskBytes ||
-                          is_critical(event.used, options_.gc_disk_usage_threshold) ||
-                          is_critical(event.inodes_used, options_.gc_inode_usage_threshold);
     if (const std::size_t count = collectable().size(); count > 0) {
         collect_garbage(count - std::min(count, options_.gc_parallel_destroys), out);
-    } else if (const std::vector<Uuid> old_disks = superseded(); is_short && !old_disks.empty()) {
-        out.log.push_back(fmt::format(
-            "allocation {}: deleting its superseded sticky disk, because the node's disk is full",
-            old_disks.front()
-        ));
-        remove_now(old_disks.front(), out);
+    } else if (AllocRunner* owner = disk_to_delete(event)) {
+        RunnerContext c = context(out);
+        owner->report_deleted_disk(c);
+        report(*owner);
+        remove_now(Uuid(owner->alloc().id), out);
     } else {
         relieve_disk(event, out);
         return;

@@ -197,8 +197,9 @@ private:
     void answer(std::uint64_t call, Bytes item, Effects& out);
     /// Returns the finished allocations whose files may be removed, oldest first.
     std::vector<Uuid> collectable() const;
-    /// Returns the finished allocations whose sticky disks are superseded, oldest first.
-    std::vector<Uuid> superseded() const;
+    /// Returns the allocation with the largest superseded sticky disk, if the node is short of
+    /// space and deleting such disks ends that. Otherwise returns null.
+    AllocRunner* disk_to_delete(const DiskRoom& room);
     /// Fails the allocation that exceeds its ephemeral disk most, if that helps a full node.
     void relieve_disk(const DiskRoom& room, Effects& out);
     void serve_restart(const protocol::Call& call, Effects& out);

@@ -224,15 +224,11 @@ void Node::answer_restarts(AllocRunner& r, Effects& out) {
 Result<void> Node::collect(const Uuid& alloc, Effects& out) {
     if (alloc.is_nil()) {
         collect_garbage(0, out);
-        for (const Uuid& id : superseded()) {
-            remove_now(id, out);
-        }
     } else if (runner(alloc)->settled() && runner(alloc)->keeps_disk() &&
                !runner(alloc)->has_superseded_disk()) {
         return fail(
             ErrorCode::FailedPrecondition,
-            "allocation \"{}\" has a sticky disk that its job still needs; purge the job to "
-            "remove it",
+            "allocation \"{}\" has a sticky disk that its job still needs",
             alloc
         );
     } else if (runner(alloc)->settled()) {

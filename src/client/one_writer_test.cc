@@ -190,7 +190,8 @@ TEST_F(OneWriter, AFullNodeKeepsADiskUntilTheServersReleaseIt) {
     EXPECT_TRUE(w.watches.empty());
 }
 
-TEST_F(OneWriter, AFullNodeGivesUpASupersededDisk) {
+TEST_F(OneWriter, ASupersededDiskIsDeletedOnlyIfThatEndsAShortage) {
+    w.disk_bytes = 200 << 20;
     const Uuid id = w.push(with_sticky_disk());
     w.reports_local_allocs = false;
     w.exit(id, "main", 1);
@@ -200,9 +201,12 @@ TEST_F(OneWriter, AFullNodeGivesUpASupersededDisk) {
             .gone = true, .locates_data = true, .disk_needed = true, .disk_superseded = true
         }
     );
-    w.feed(DiskRoom{.used = 85});
-    EXPECT_NE(w.node->alloc(id), nullptr);
-    w.feed(DiskRoom{.used = 91});
+    w.feed(DiskRoom{.used = 99, .inodes_used = 99, .free_bytes = std::uint64_t{8} << 30});
+    w.feed(DiskRoom{.used = 99, .free_bytes = 100 << 20});
+    w.call({.method = protocol::CallMethod::Gc});
+    ASSERT_NE(w.node->alloc(id), nullptr);
+    w.feed(DiskRoom{.used = 99, .free_bytes = 900 << 20});
+    EXPECT_THAT(w.events(id, "main"), HasSubstr("Disk Deleted"));
     EXPECT_EQ(w.node->alloc(id), nullptr);
     EXPECT_TRUE(w.watches.empty());
 }

@@ -189,8 +189,7 @@ public:
     /// Returns true for an allocation whose sticky disk is still needed, and for the last finished
     /// allocations of a job that goes on.
     bool keeps(const state::AllocView& alloc) {
-        const bool gives_up_disk = force_ && state::is_disk_superseded(snapshot_, alloc);
-        if ((!gives_up_disk && state::keeps_disk(snapshot_, alloc, wall_)) ||
+        if (state::keeps_disk(snapshot_, alloc, wall_) ||
             state::keeps_high_index(snapshot_, alloc)) {
             return true;
         }

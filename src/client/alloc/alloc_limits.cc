@@ -27,12 +27,20 @@ std::int64_t disk_size_mb(const model::TaskGroup& group) {
 
 }  // namespace
 
+void AllocRunner::measure(RunnerContext& c) {
+    measuring_ticket_ = c.tickets.issue(alloc_->id);
+    c.out.files.push_back({*measuring_ticket_, env::MeasureAlloc{alloc_->id}});
+}
+
 void AllocRunner::on_measured(RunnerContext& c, const env::FileDone& done) {
     measuring_ticket_.reset();
     measure_due_ = c.now.instant +
                    std::max(kMeasureEvery, kBetweenMeasures * static_cast<std::int64_t>(c.allocs));
     std::int64_t bytes = 0;
     std::from_chars(done.data.data(), done.data.data() + done.data.size(), bytes);
+    if (has_superseded_disk()) {
+        handover_.superseded_bytes = static_cast<std::uint64_t>(bytes);
+    }
     const std::int64_t size_mb = disk_size_mb(*group_);
     const std::int64_t excess = bytes - (size_mb * kBytesPerMegabyte);
     disk_excess_ =
@@ -118,8 +126,7 @@ void AllocRunner::watch_limits(RunnerContext& c) {
     }
     record_changed_ = record_changed_ || !(limits_.began() == known);
     if (may_measure() && measure_due_ <= c.now.instant) {
-        measuring_ticket_ = c.tickets.issue(alloc_->id);
-        c.out.files.push_back({*measuring_ticket_, env::MeasureAlloc{alloc_->id}});
+        measure(c);
     }
 }
 

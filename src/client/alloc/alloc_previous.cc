@@ -2,6 +2,7 @@
 // disk. After its own end it keeps that disk until a successor has it.
 #include "client/alloc/alloc_runner.h"
 #include "client/lifecycle/task_events.h"
+#include "model/allocation/deleted_disk.h"
 #include "model/allocation/instance_data.h"
 
 #include <algorithm>
@@ -296,10 +297,21 @@ void AllocRunner::on_disk_demand(RunnerContext& c, const protocol::WatchUpdate& 
     if (response.locates_data && !response.disk_needed) {
         release_disk(c);
     } else if (response.disk_superseded) {
+        if (!has_superseded_disk()) {
+            measure(c);
+        }
         handover_.disk = Handover::Disk::Superseded;
     } else {
         handover_.disk = response.disk_awaited ? Handover::Disk::Awaited : Handover::Disk::Needed;
     }
+}
+
+void AllocRunner::report_deleted_disk(RunnerContext& c) {
+    const std::string message =
+        "The sticky disk that this allocation left behind was deleted, because the node had less "
+        "than 1 GiB of free space";
+    c.out.log.push_back(fmt::format("allocation {}: {}", alloc_->id, message));
+    report_handover(c, model::kDiskDeletedEvent, message);
 }
 
 void AllocRunner::release_disk(RunnerContext& c) {

@@ -109,6 +109,9 @@ public:
     void release_disk(RunnerContext& c);
     /// Returns true if it keeps a disk that its instance has gone on without.
     bool has_superseded_disk() const { return handover_.disk == Handover::Disk::Superseded; }
+    std::uint64_t superseded_disk_bytes() const { return handover_.superseded_bytes; }
+    /// Adds a task event which says that the node deletes the superseded disk for lack of space.
+    void report_deleted_disk(RunnerContext& c);
     /// Returns true if a task counts as stopped although its driver has not confirmed that.
     bool may_hold_ports() const;
     /// Returns true while a successor may be waiting to copy its disk to another node.
@@ -231,6 +234,7 @@ private:
     HealthWatch::Rule rollout_rule() const;
     void watch_limits(RunnerContext& c);
     bool may_measure() const;
+    void measure(RunnerContext& c);
     void on_measured(RunnerContext& c, const env::FileDone& done);
     void sync_services(RunnerContext& c);
     void fail_running(RunnerContext& c, const model::TaskEvent& event, const std::string& reason);

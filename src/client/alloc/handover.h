@@ -50,6 +50,8 @@ struct Handover {
     enum class Disk : unsigned char { InUse, Awaited, Needed, Superseded, Released };
     Disk disk{Disk::InUse};
     std::uint64_t disk_watch{0};
+    /// The size of a superseded disk; zero until it has been measured.
+    std::uint64_t superseded_bytes{0};
     /// model::AllocStatus::disk_generation.
     std::uint64_t disk_generation{0};
 };

@@ -202,14 +202,14 @@ TEST_F(Predecessors, ASupersededDiskIsKeptForADay) {
     EXPECT_EQ(state::disk_owned_by(cluster.snapshot(), first), nullptr);
 }
 
-TEST_F(Predecessors, ASupersededDiskYieldsToItsNodeAndToAnOperator) {
+TEST_F(Predecessors, ASupersededDiskOutlastsAForcedCollection) {
     const Uuid first = run_first();
     EXPECT_FALSE(answer_for(first).disk_superseded);
     admin.drain(cluster.node_of(first).node.id, hours(1));
     cluster.advance(minutes(1));
     EXPECT_TRUE(answer_for(first).disk_superseded);
-    EXPECT_FALSE(survives_collection(first));
-    EXPECT_EQ(state::disk_owned_by(cluster.snapshot(), first), nullptr);
+    EXPECT_TRUE(survives_collection(first));
+    EXPECT_NE(state::disk_owned_by(cluster.snapshot(), first), nullptr);
 }
 
 TEST_F(Predecessors, APurgeReleasesTheDisk) {

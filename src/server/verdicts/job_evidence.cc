@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/strings.h"
+#include "model/allocation/deleted_disk.h"
 #include "model/allocation/instance_data.h"
 #include "model/job/restart_modes.h"
 #include "model/runs/gang.h"
@@ -235,12 +236,25 @@ private:
                (retry == nullptr || model::is_terminal(retry->status)) && !waits_for_node(failed);
     }
 
+    bool is_earlier_disk_deleted(const AllocView& alloc) const {
+        const auto before = state_.alloc(alloc.details().previous_allocation);
+        return before && std::ranges::any_of(before->task_states(), [](const auto& task) {
+                   return std::ranges::count(
+                              task.second.events, model::kDiskDeletedEvent, &model::TaskEvent::type
+                          ) > 0;
+               });
+    }
+
     void inspect_tasks() {
         bool runs = false;
         bool starts = false;
         for (const AllocView& alloc : live_) {
             (alloc.client_status() == AllocClientStatus::Running ? runs : starts) = true;
             if (auto found = tasks_of(state_, alloc, now_)) {
+                if (found->state == Tasks::DataReplaced && is_earlier_disk_deleted(alloc)) {
+                    found->evidence.what +=
+                        "; that node has since deleted the earlier disk for lack of space";
+                }
                 note(found->state, alloc, std::move(found->evidence));
             }
         }

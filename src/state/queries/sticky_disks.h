@@ -40,7 +40,7 @@ bool is_disk_awaited(const Snapshot& snapshot, const AllocView& alloc);
 /// Returns true until the servers release the allocation's disk. Its node must not delete it.
 bool is_disk_needed(const Snapshot& snapshot, const AllocView& alloc);
 /// Returns true if the instance has gone on without the disk of this allocation, which has stopped.
-/// Such a disk is kept for kSupersededDiskKept, unless its node is full or an operator collects it.
+/// Such a disk is kept for kSupersededDiskKept, unless its node needs the space.
 bool is_disk_superseded(const Snapshot& snapshot, const AllocView& alloc);
 /// Returns true if the servers must not collect the allocation, which would release its disk.
 bool keeps_disk(const Snapshot& snapshot, const AllocView& alloc, WallTime now);
