@@ -132,6 +132,19 @@ public:
                 chosen.push_back(&alloc);
             }
         }
+        const bool has_failed = std::ranges::any_of(Doc(all).list(), [this](Doc alloc) {
+            return alloc["ClientStatus"].text() == "failed" &&
+                   alloc["DesiredStatus"].text() == "run" &&
+                   (plan_.groups.empty() || plan_.groups.contains(alloc["TaskGroup"].text()));
+        });
+        if (chosen.empty() && has_failed) {
+            return failure(
+                "No allocations to restart, because they have failed. To replace them: {} job eval "
+                "-force-reschedule {}",
+                context_.program(),
+                job_.id
+            );
+        }
         if (chosen.empty()) {
             context_.line("No allocations to restart");
             return 0;
@@ -193,7 +206,11 @@ private:
             return false;
         };
         // One that is on its way out may run still: it is not started again.
-        if (desired != "run") {
+        // With -reschedule, a finished allocation of the current version gets its replacement.
+        const bool is_current =
+            alloc["JobVersion"].integer() == Doc(versions_)["Versions"].at(0)["Version"].integer();
+        const bool has_finished = client == "complete" || client == "failed" || client == "lost";
+        if (desired != "run" || (has_finished && !(is_current && context_.on("reschedule")))) {
             return skip(
                 fmt::format("desired status is \"{}\" and client status is \"{}\"", desired, client)
             );

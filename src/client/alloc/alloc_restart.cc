@@ -1,5 +1,5 @@
-// Restarts an allocation's tasks on request: deregisters their services, waits for the shutdown
-// delays, stops the tasks, starts them in lifecycle order, and only then gives the result.
+// Restarts an allocation's tasks on request: takes traffic from their services, waits for the
+// shutdown delays, stops the tasks, starts them in lifecycle order, and only then gives the result.
 #include "base/check.h"
 #include "base/in_progress.h"
 #include "client/alloc/alloc_runner.h"
@@ -25,14 +25,6 @@ constexpr Duration kRestartCatalogueWait = seconds(1);
 std::string last_event_of(const TaskRunner& runner) {
     const auto& events = runner.state().events;
     return events.empty() ? "none" : model::display_message(events.back());
-}
-
-/// Returns the name of a check that does not pass, or "".
-std::string failing_check(const std::vector<model::CheckQueryResult>& checks) {
-    const auto found = std::ranges::find_if(checks, [](const model::CheckQueryResult& check) {
-        return check.status != "success";
-    });
-    return found == checks.end() ? "" : fmt::format("check \"{}\"", found->check);
 }
 
 /// Returns whether the task is up again after `attempt`, or an error if its start has failed.
@@ -136,10 +128,8 @@ void AllocRunner::begin_restart(RunnerContext& c) {
         return request.scope == restart_.scope;
     });
     const bool has_services = c.services.has_any(alloc_->id);
-    // Only a job with several instances gains anything if the next one waits for these checks.
-    const bool has_other_instances = group_->count > 1 || alloc_->job->type == "system";
-    restart_.awaits_checks =
-        has_other_instances && !check_results().empty() && failing_check(check_results()).empty();
+    restart_.had_group_services = services_.offers("");
+    restart_.awaited_checks = services_.checks().passing_deployment_checks();
     restart_.stage = RestartStage::Deregistering;
     restart_.due = c.now.instant + (has_services ? kRestartCatalogueWait : Duration{});
     sync_services(c);
@@ -190,6 +180,7 @@ void AllocRunner::restart_tasks(RunnerContext& c) {
                            std::min(task.kill_timeout, c.settings.max_kill_timeout);
         }
     }
+    restart_.last_stale_probe = services_.checks().last_probe();
     restart_.stage = RestartStage::Restarting;
     restart_.due = c.now.instant + time_to_stop + kRestartStartLimit;
 }
@@ -199,6 +190,7 @@ Result<std::string> AllocRunner::restart_waits_for() {
         const TaskRunner& runner = *find(name);
         NL_TRY(const bool is_up, has_restarted(runner, attempt));
         if (!is_up) {
+            restart_.last_stale_probe = services_.checks().last_probe();
             return fmt::format("task \"{}\", whose last event is: {}", name, last_event_of(runner));
         }
     }
@@ -208,7 +200,9 @@ Result<std::string> AllocRunner::restart_waits_for() {
             ErrorCode::FailedPrecondition, "the allocation has failed: {}", now.client_description
         );
     }
-    return restart_.awaits_checks ? failing_check(check_results()) : "";
+    const auto check =
+        services_.checks().not_passed_since(restart_.awaited_checks, restart_.last_stale_probe);
+    return check ? fmt::format("check \"{}\"", *check) : "";
 }
 
 void AllocRunner::watch_restart(RunnerContext& c) {

@@ -581,7 +581,14 @@ void AllocRunner::sync_services(RunnerContext& c) {
     // Once offered, the group's services stay while a single main task is being restarted.
     const auto is_dead = [](const TaskRunner& runner) { return runner.dead() || runner.rests(); };
     const bool group_wanted = any_main || (services_.offers("") && !every(Role::Main, is_dead));
-    offer({"", group_->services, group_wanted && may_offer && !is_group_restarting(), 1}, first, {}, [&] {
+    // Other jobs' templates follow the registrations. As in Nomad, a restart withdraws those of the
+    // group only for a shutdown delay that the job sets.
+    const bool is_withdrawn = restart_.withholds("") && !restart_.scope.skip_delay &&
+                              group_->shutdown_delay.value_or(Duration{}) > Duration{};
+    const bool is_suspended = is_group_restarting();
+    const bool is_offered = (group_wanted || (is_suspended && restart_.had_group_services)) &&
+                            may_offer && !is_withdrawn;
+    offer({"", group_->services, is_offered, 1, is_suspended}, first, {}, [&] {
         return env_of(c, first);
     });
     for (const auto& runner : tasks_) {

@@ -128,28 +128,73 @@ TEST_F(RestartOrder, AStoppingTaskTakesSignals) {
     EXPECT_EQ(w.last_state(id, "main").state, "running");
 }
 
-TEST(GroupRestart, WaitsForTheGroupsDelayAndThenForItsChecks) {
+struct GroupRestart : ::testing::Test {
+    GroupRestart() {
+        w.connect();
+        service.name = "web";
+        service.provider = "nomad";
+        service.port_label = "80";
+        service.address = "10.0.0.1";
+        check.name = "up";
+        check.type = "tcp";
+        check.interval = seconds(5);
+        check.timeout = seconds(2);
+    }
+    Uuid start(bool passes) {
+        const Uuid id = w.push(job);
+        w.advance(seconds(1));
+        w.probe_ends(passes);
+        return id;
+    }
+
     testing::World w;
-    w.connect();
-    const auto job = testing::make_job(
+    std::shared_ptr<model::Job> job = testing::make_job(
         "service", {testing::make_task("main")}, testing::restart_policy(0, seconds(1))
     );
-    model::TaskGroup& group = job->task_groups[0];
-    group.count = 2;
-    group.shutdown_delay = seconds(7);
-    model::Service& service = group.services.emplace_back();
-    service.name = "web";
-    service.provider = "nomad";
-    service.port_label = "80";
-    service.address = "10.0.0.1";
+    model::Service& service = job->task_groups[0].services.emplace_back();
     model::ServiceCheck& check = service.checks.emplace_back();
-    check.name = "up";
-    check.type = "tcp";
-    check.interval = seconds(5);
-    check.timeout = seconds(2);
-    const Uuid id = w.push(job);
-    w.advance(seconds(1));
+};
+
+TEST_F(GroupRestart, KeepsItsAddressButGetsNoTraffic) {
+    w.takes_its_time = true;
+    const Uuid id = start(true);
+    w.call({.method = protocol::CallMethod::Restart, .alloc_id = id});
+    w.advance(seconds(3));
+    ASSERT_EQ(w.services.size(), 1U);
+    EXPECT_TRUE(w.services.begin()->second.unhealthy);
+    w.exit(id, "main", 0);
+    EXPECT_TRUE(w.call_ends.empty());
     w.probe_ends(true);
+    EXPECT_FALSE(w.services.begin()->second.unhealthy);
+    EXPECT_EQ(w.call_ends.at(0).message, "");
+}
+
+TEST_F(GroupRestart, OneTaskNeedsAFreshResultOfTheGroupsCheck) {
+    w.call({.method = protocol::CallMethod::Restart, .alloc_id = start(true), .task = "main"});
+    w.advance(seconds(5));
+    w.probe_ends(false);
+    w.advance(seconds(5));
+    EXPECT_TRUE(w.call_ends.empty());
+    w.probe_ends(true);
+    EXPECT_EQ(w.call_ends.at(0).message, "");
+}
+
+TEST_F(GroupRestart, DoesNotWaitForACheckThatWasFailing) {
+    w.call({.method = protocol::CallMethod::Restart, .alloc_id = start(false)});
+    EXPECT_EQ(w.call_ends.at(0).message, "");
+}
+
+TEST_F(GroupRestart, DoesNotWaitForACheckThatDeploymentsIgnore) {
+    job->task_groups[0].count = 2;
+    check.on_update = "ignore";
+    w.call({.method = protocol::CallMethod::Restart, .alloc_id = start(true)});
+    EXPECT_EQ(w.call_ends.at(0).message, "");
+}
+
+TEST_F(GroupRestart, WaitsForTheGroupsDelayAndThenForItsChecks) {
+    job->task_groups[0].count = 2;
+    job->task_groups[0].shutdown_delay = seconds(7);
+    const Uuid id = start(true);
     w.call({.method = protocol::CallMethod::Restart, .alloc_id = id});
     w.advance(seconds(6));
     EXPECT_TRUE(w.services.empty());

@@ -43,7 +43,7 @@ struct RestartResult {
 struct RestartProgress {
     enum class Stage : unsigned char { Idle, Deregistering, Delay, Restarting, Registering };
 
-    /// Returns true if the services of a task, or of the group for "", must not be registered.
+    /// Returns true if the services of a task, or of the group for "", must get no traffic.
     bool withholds(const std::string& owner) const {
         return (stage == Stage::Deregistering || stage == Stage::Delay) &&
                (scope.task.empty() || scope.task == owner);
@@ -59,8 +59,11 @@ struct RestartProgress {
     std::vector<std::uint64_t> served;
     /// The tasks that must start again, with the attempt that the restart ends.
     std::map<std::string, std::uint64_t> awaited;
-    /// The checks passed before the restart, and must pass again.
-    bool awaits_checks{};
+    bool had_group_services{};
+    /// The IDs of the checks that count for deployments and passed before the restart.
+    std::vector<std::string> awaited_checks;
+    /// Probes up to this one may have reached the old processes.
+    std::uint64_t last_stale_probe{};
     /// Oldest first; protocol::kMaxOpenCalls at most.
     std::vector<RestartRequest> queued;
     std::vector<RestartResult> results;

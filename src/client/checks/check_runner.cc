@@ -121,6 +121,9 @@ std::optional<CheckRunner::Restart> CheckRunner::done(
         state.against = 0;
     }
     state.warns = is_warning(state.spec, done);
+    if (done.success || (state.warns && state.spec.update_ignores_warnings)) {
+        state.last_good_probe = done.probe;
+    }
     state.status_code = done.status_code;
     state.output = done.output;
     state.at = wall;
@@ -225,6 +228,28 @@ std::vector<std::string> CheckRunner::unhealthy_ids() const {
         }
     }
     return out;
+}
+
+std::vector<std::string> CheckRunner::passing_deployment_checks() const {
+    std::vector<std::string> out;
+    for (const auto& [id, state] : checks_) {
+        if (!state.spec.readiness && !state.holds_up_update()) {
+            out.push_back(id);
+        }
+    }
+    return out;
+}
+
+std::optional<std::string> CheckRunner::not_passed_since(
+    const std::vector<std::string>& ids, std::uint64_t probe
+) const {
+    for (const auto& [id, state] : checks_) {
+        const bool has_passed = state.last_good_probe > probe && !state.holds_up_update();
+        if (!has_passed && std::ranges::count(ids, id) > 0) {
+            return state.spec.name;
+        }
+    }
+    return std::nullopt;
 }
 
 std::vector<model::CheckQueryResult> CheckRunner::results(bool with_history) const {

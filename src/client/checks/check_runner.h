@@ -65,6 +65,13 @@ public:
     bool passes(const std::string& service_id) const;
     /// Returns the IDs of the checks that are pending or failing.
     std::vector<std::string> unhealthy_ids() const;
+    /// Returns the IDs of the checks that count for deployments and pass.
+    std::vector<std::string> passing_deployment_checks() const;
+    std::uint64_t last_probe() const { return last_probe_; }
+    /// Returns the name of one of these checks that has passed no probe later than `probe`.
+    std::optional<std::string> not_passed_since(
+        const std::vector<std::string>& ids, std::uint64_t probe
+    ) const;
     std::vector<model::CheckQueryResult> results(bool with_history = false) const;
 
 private:
@@ -87,6 +94,8 @@ private:
         Instant began;
         /// Probes after which its status was success.
         std::uint64_t passed{};
+        /// The last probe whose own result a deployment would accept.
+        std::uint64_t last_good_probe{};
         /// Whether each of the last probes succeeded, oldest first.
         std::vector<bool> history;
 

@@ -1,15 +1,39 @@
 #include "client/services/alloc_services.h"
 
+#include "routing/route.h"
+
 #include <algorithm>
 #include <set>
 #include <utility>
 
 namespace nl::client {
+namespace {
+
+/// Consul's template functions omit unhealthy instances, and on Nomad an instance without checks is
+/// never unhealthy. So it is marked only if a load balancer or the private network must avoid it.
+bool stays_healthy(
+    const model::ServiceRegistration& row,
+    const AllocServices::Owner& owner,
+    const ServiceInstances& made
+) {
+    const bool is_routed =
+        !row.private_address.empty() || std::ranges::any_of(row.tags, [](const std::string& tag) {
+            return tag.starts_with(routing::kRouteTag);
+        });
+    const bool has_checks = std::ranges::count(made.checks, row.id, &CheckSpec::service_id) > 0;
+    // All services of a group have the same provider.
+    return owner.services.front().provider != "nomad" && !is_routed && !has_checks;
+}
+
+}  // namespace
 
 /// Updates the instances' health, and returns true if any changed.
-bool AllocServices::update_health(ServiceInstances& made) const {
+bool AllocServices::update_health(Offer& offer) const {
+    if (offer.is_suspended) {
+        return false;
+    }
     bool changed = false;
-    for (model::ServiceRegistration& row : made.registrations) {
+    for (model::ServiceRegistration& row : offer.made.registrations) {
         const bool unhealthy = !checks_.passes(row.id);
         changed = std::exchange(row.unhealthy, unhealthy) != unhealthy || changed;
     }
@@ -30,12 +54,15 @@ std::vector<std::string> AllocServices::sync(
         return {};
     }
     if (at != offered_.end() && at->second.attempt == owner.attempt &&
-        at->second.revision == revision_) {
+        at->second.revision == revision_ && at->second.is_suspended == owner.is_suspended) {
         return {};
     }
     Offer& offer = offered_[owner.name];
     offer.attempt = owner.attempt;
     offer.revision = revision_;
+    if (!std::exchange(offer.is_suspended, owner.is_suspended) && owner.is_suspended) {
+        start_drain(offer, c.now.instant);
+    }
     const std::vector<std::string> known = std::move(offer.made.problems);
     std::set<std::string> before;
     for (const model::ServiceRegistration& row : offer.made.registrations) {
@@ -53,8 +80,15 @@ std::vector<std::string> AllocServices::sync(
             ));
         }
     }
-    checks_.set(owner.name, offer.made.checks, c.now.instant);
-    update_health(offer.made);
+    if (owner.is_suspended) {
+        checks_.clear(owner.name);
+        for (model::ServiceRegistration& row : offer.made.registrations) {
+            row.unhealthy = !stays_healthy(row, owner, offer.made);
+        }
+    } else {
+        checks_.set(owner.name, offer.made.checks, c.now.instant);
+        update_health(offer);
+    }
     c.services.set(alloc, owner.name, offer.made.registrations);
     std::vector<std::string> fresh;
     std::ranges::copy_if(offer.made.problems, std::back_inserter(fresh), [&](const auto& problem) {
@@ -65,7 +99,7 @@ std::vector<std::string> AllocServices::sync(
 
 void AllocServices::follow_checks(RunnerContext& c, const Uuid& alloc) {
     for (auto& [owner, offer] : offered_) {
-        if (update_health(offer.made)) {
+        if (update_health(offer)) {
             c.services.set(alloc, owner, offer.made.registrations);
         }
     }

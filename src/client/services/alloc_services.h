@@ -25,6 +25,8 @@ public:
         bool wanted{};
         /// The owner's current attempt. A new attempt registers its services again.
         std::uint64_t attempt{};
+        /// The services keep their addresses, but get no traffic and are not checked.
+        bool is_suspended{};
     };
     using MakeInstances = std::function<ServiceInstances()>;
 
@@ -58,8 +60,9 @@ private:
         std::uint64_t attempt{};
         std::uint64_t revision{};
         ServiceInstances made;
+        bool is_suspended{};
     };
-    bool update_health(ServiceInstances& made) const;
+    bool update_health(Offer& offer) const;
 
     struct Drain {
         CheckSpec probe;

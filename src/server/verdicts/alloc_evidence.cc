@@ -403,7 +403,20 @@ Evidence failure_of(const state::Snapshot& state, const model::Deployment& deplo
 }
 
 WallTime pending_until(const AllocView& alloc) {
-    return WallTime{alloc.modify_time()} + model::kCalmTime;
+    // A group's services are marked unhealthy while its tasks stop for a requested restart.
+    Duration stopping;
+    const Map<TaskState> states = alloc.task_states();
+    for (const model::Task& task : alloc.group().tasks) {
+        const auto state = states.find(task.name);
+        const bool is_restarted =
+            state != states.end() &&
+            std::ranges::count(state->second.events, "Restart Signaled", &model::TaskEvent::type) >
+                0;
+        if (is_restarted) {
+            stopping = std::max(stopping, task.shutdown_delay + task.kill_timeout);
+        }
+    }
+    return WallTime{alloc.modify_time()} + stopping + model::kCalmTime;
 }
 
 std::optional<Evidence> failing_check_of(
