@@ -347,21 +347,27 @@ struct Leader::Duties {
             for (const Uuid& id : probes.watch(*nodes, now)) {
                 streams.request_probes(id, probes.interval());
                 if (!streams.is_connected(id)) {
-                    probe_server_machine(id);
+                    probes.closed(id);
+                    // The node of a dead leader never connects to the next one. Servers reach each
+                    // other, so its machine need not respond first.
+                    if (server_address_of(id)) {
+                        probes.machine_is_reachable(id);
+                    }
                 }
+            }
+        }
+        for (const Uuid& id : probes.take_machines_to_probe(now)) {
+            const model::Node* node = snapshot.node(id);
+            if (node != nullptr && node->status == model::NodeStatus::Ready && !streams.is_connected(id)) {
+                out.probe_machines.push_back({id, server_address_of(id).value_or(node->http_addr)});
             }
         }
     }
 
-    /// The node of a dead leader never connects to the next one, and so never misses a probe.
-    void probe_server_machine(const Uuid& id) {
+    std::optional<std::string> server_address_of(const Uuid& id) const {
         const model::Node* node = snapshot.node(id);
-        if (node == nullptr || node->status != model::NodeStatus::Ready || !options.members) {
-            return;
-        }
-        if (auto address = server_on_machine(*node, options.members())) {
-            out.probe_machines.push_back({id, std::move(*address)});
-        }
+        return node != nullptr && options.members ? server_on_machine(*node, options.members())
+                                                  : std::nullopt;
     }
 
     // --- instances that are taken down on purpose
@@ -547,6 +553,7 @@ struct Leader::Duties {
                 [](BecameLeader&) {},
                 [](LostLeadership&) {},
                 [](WorkersChanged&) {},
+                [&](MachineResponded& e) { probes.machine_is_reachable(e.node); },
                 [&](MachineSilent& e) {
                     if (!streams.is_connected(e.node) && probes.machine_is_silent(e.node, now)) {
                         start_spares({e.node}, wall);

@@ -133,7 +133,11 @@ struct CallSend {
 struct WorkersChanged {
     std::size_t workers{0};
 };
-/// The machine of a MachineProbe has neither accepted nor refused a connection.
+/// The machine of a MachineProbe has accepted or refused a connection.
+struct MachineResponded {
+    Uuid node;
+};
+/// The machine of a MachineProbe has done neither.
 struct MachineSilent {
     Uuid node;
 };
@@ -160,6 +164,7 @@ using LeaderEvent = std::variant<
     CallStop,
     CallSend,
     WorkersChanged,
+    MachineResponded,
     MachineSilent,
     Tick>;
 
@@ -186,7 +191,8 @@ struct EvalWork {
     /// sched::Input::turn; null if no waiting job affects this one.
     std::shared_ptr<const sched::Turn> turn{};
 };
-/// Asks whether the machine of a node is alive. Ends in a MachineSilent, or in nothing.
+/// Asks whether the machine of a node is alive. Ends in a MachineResponded or a MachineSilent,
+/// or in nothing if the address cannot be probed.
 struct MachineProbe {
     Uuid node;
     /// The RPC address of a server on that machine, which no firewall may hide from the leader.

@@ -296,11 +296,17 @@ std::vector<server::EvalDone> LeaderServices::carry_out(
         }
     }
     for (const server::MachineProbe& probe : effects.probe_machines) {
-        probe_machine(parts_.loop, probe.address, [this, node = probe.node, term = active_] {
-            if (term == active_) {
-                handle(server::MachineSilent{node});
+        probe_machine(
+            parts_.loop,
+            probe.address,
+            [this, node = probe.node, term = active_](bool has_responded) {
+                if (term == active_ && has_responded) {
+                    handle(server::MachineResponded{node});
+                } else if (term == active_) {
+                    handle(server::MachineSilent{node});
+                }
             }
-        });
+        );
     }
     nodes_.carry_out(effects);
     return done;

@@ -48,7 +48,7 @@ bool has_responded(int fd) {
 }  // namespace
 
 void probe_machine(
-    io::EventLoop& loop, const std::string& address, std::function<void()> on_silence
+    io::EventLoop& loop, const std::string& address, std::function<void(bool has_responded)> done
 ) {
     io::UniqueFd connection = start_probe(address);
     if (!connection) {
@@ -56,11 +56,7 @@ void probe_machine(
     }
     loop.run_at(
         io::now() + server::kMachineSilentAfter,
-        [fd = std::move(connection), report = std::move(on_silence)] {
-            if (!has_responded(fd.get())) {
-                report();
-            }
-        }
+        [fd = std::move(connection), report = std::move(done)] { report(has_responded(fd.get())); }
     );
 }
 

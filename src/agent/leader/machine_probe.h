@@ -9,10 +9,10 @@
 
 namespace nl::agent {
 
-/// Connects to `address` ("ip:port"), and calls `on_silence` on the loop if the machine has not
-/// responded within server::kMachineSilentAfter. A host name is not probed.
+/// Connects to `address` ("ip:port"), and after server::kMachineSilentAfter tells `done` on the
+/// loop whether the machine has responded. A host name is not probed.
 void probe_machine(
-    io::EventLoop& loop, const std::string& address, std::function<void()> on_silence
+    io::EventLoop& loop, const std::string& address, std::function<void(bool has_responded)> done
 );
 
 }  // namespace nl::agent

@@ -51,6 +51,7 @@ Duration NodeProbes::heard(const Uuid& node, Instant now) {
         return {};
     }
     Watch& watch = at->second;
+    watch.is_closed = false;
     if (watch.phase == Phase::Silent) {
         returned_.push_back(node);
         watch.phase = Phase::Unproven;
@@ -65,6 +66,9 @@ void NodeProbes::closed(const Uuid& node) {
     if (const auto at = nodes_.find(node);
         at != nodes_.end() && at->second.phase != Phase::Silent) {
         at->second = {};
+        at->second.is_closed = true;
+        // A machine that shuts down may soon be unable to show that probes reach it.
+        machines_due_ = {};
     }
 }
 
@@ -83,9 +87,8 @@ std::vector<Uuid> NodeProbes::take_silent(std::size_t ready_nodes, Instant now) 
         }
         const Duration gap = now - watch.heard;
         quiet += watch.phase != Phase::Unproven && gap > interval() * kProbeGapMax ? 1U : 0U;
-        const auto backoff = backoffs_.find(node);
         if (watch.phase == Phase::Probing && gap >= interval() * kProbesMissedMax &&
-            (backoff == backoffs_.end() || backoff->second.until <= now)) {
+            !is_backing_off(node, now)) {
             silent.push_back(node);
         }
     }
@@ -107,9 +110,35 @@ std::vector<Uuid> NodeProbes::take_silent(std::size_t ready_nodes, Instant now) 
     return silent;
 }
 
+std::vector<Uuid> NodeProbes::take_machines_to_probe(Instant now) {
+    std::vector<Uuid> out;
+    if (now < machines_due_) {
+        return out;
+    }
+    for (const auto& [node, watch] : nodes_) {
+        if (watch.is_closed && watch.phase == Phase::Unproven) {
+            out.push_back(node);
+        }
+    }
+    machines_due_ = now + interval() / (out.empty() ? kChecksPerProbe : 1);
+    return out;
+}
+
+void NodeProbes::machine_is_reachable(const Uuid& node) {
+    if (const auto at = nodes_.find(node); at != nodes_.end()) {
+        at->second.is_machine_reachable = true;
+    }
+}
+
+bool NodeProbes::is_backing_off(const Uuid& node, Instant now) const {
+    const auto backoff = backoffs_.find(node);
+    return backoff != backoffs_.end() && now < backoff->second.until;
+}
+
 bool NodeProbes::machine_is_silent(const Uuid& node, Instant now) {
     const auto at = nodes_.find(node);
-    if (at == nodes_.end() || at->second.phase != Phase::Unproven) {
+    if (at == nodes_.end() || at->second.phase != Phase::Unproven ||
+        !at->second.is_machine_reachable || is_backing_off(node, now)) {
         return false;
     }
     mark_silent(node, now);
@@ -125,6 +154,11 @@ void NodeProbes::mark_silent(const Uuid& node, Instant now) {
 
 std::vector<Uuid> NodeProbes::take_returned() {
     return std::exchange(returned_, {});
+}
+
+bool NodeProbes::is_responsive(const Uuid& node) const {
+    const auto at = nodes_.find(node);
+    return at != nodes_.end() && at->second.phase == Phase::Probing;
 }
 
 bool NodeProbes::is_silent(const Uuid& node) const {

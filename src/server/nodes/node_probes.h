@@ -21,8 +21,7 @@ inline constexpr Duration kProbeIntervalMin = milliseconds(500);
 inline constexpr std::int64_t kProbesPerSecondMax = 200;
 /// A node is silent after this many intervals without a heartbeat.
 inline constexpr std::int64_t kProbesMissedMax = 5;
-/// A server's machine that has not responded to a new leader for this long is silent too. With the
-/// election, that takes about as long as missing the probes.
+/// The machine of a node without a connection is silent if it has not responded for this long.
 inline constexpr Duration kMachineSilentAfter = seconds(2);
 /// After a silence, the same node is not reported again for this long. The pause doubles each time.
 inline constexpr Duration kSilenceBackoffMin = minutes(1);
@@ -38,17 +37,23 @@ public:
 
     /// Records a heartbeat. Returns the interval that the node should keep, or zero.
     Duration heard(const Uuid& node, Instant now);
-    /// The node's connection has ended. Before a silence, that shows that its machine is alive, as
-    /// when its agent restarts.
+    /// The node's connection has ended. Its agent may be restarting or its machine shutting down,
+    /// which only probes of the machine tell apart.
     void closed(const Uuid& node);
 
     /// Returns the nodes that have just become silent. `ready_nodes` counts the cluster's nodes.
     std::vector<Uuid> take_silent(std::size_t ready_nodes, Instant now);
+    /// Returns the nodes without a connection whose machines are due for a probe.
+    std::vector<Uuid> take_machines_to_probe(Instant now);
+    /// Records that the node's machine responds to probes, which a firewall might have dropped.
+    void machine_is_reachable(const Uuid& node);
     /// Records that the node's machine does not respond. Returns true if that makes it silent.
     bool machine_is_silent(const Uuid& node, Instant now);
     /// Returns the silent nodes that were heard again.
     std::vector<Uuid> take_returned();
     bool is_silent(const Uuid& node) const;
+    /// Returns true if the node sends its probes. Unlike !is_silent(), this needs evidence.
+    bool is_responsive(const Uuid& node) const;
     Instant next_deadline() const { return nodes_.empty() ? Instant::max() : due_; }
 
 private:
@@ -62,12 +67,15 @@ private:
         Phase phase{Phase::Unproven};
         /// Zero until the first heartbeat of a session.
         Instant heard;
+        bool is_closed{};
+        bool is_machine_reachable{};
     };
     struct Backoff {
         Duration pause;
         Instant until;
     };
 
+    bool is_backing_off(const Uuid& node, Instant now) const;
     void mark_silent(const Uuid& node, Instant now);
 
     std::map<Uuid, Watch> nodes_;
@@ -75,6 +83,7 @@ private:
     std::map<Uuid, Backoff> backoffs_;
     std::vector<Uuid> returned_;
     Instant due_;
+    Instant machines_due_;
 };
 
 }  // namespace nl::server

@@ -100,8 +100,9 @@ private:
         // Below feature level 10 a successor cannot be withdrawn, so it may still take over.
         const bool may_cancel = !has_next || state::is_open_replacement(record);
         const bool is_spare = request.owner == ReplacementOwner::Failover;
-        if ((request.kind == state::MoveKind::Cancelled && may_cancel) ||
-            (is_spare && !has_next && !probes_.is_silent(old.node_id()))) {
+        const bool is_needless_spare = is_spare && (has_next ? has_outlasted_fault(old, *next)
+                                                             : !probes_.is_silent(old.node_id()));
+        if ((request.kind == state::MoveKind::Cancelled && may_cancel) || is_needless_spare) {
             return {Kind::Cancel};
         }
         if (has_next) {
@@ -120,6 +121,20 @@ private:
             return {Kind::Fail, "no node can run a new allocation"};
         }
         return retry(old, request.owner, trial);
+    }
+
+    /// After a reboot, the old allocation has nothing to keep, and its spare is ready sooner.
+    bool has_outlasted_fault(const AllocView& old, const AllocView& spare) const {
+        const auto has_restarted = [&](const auto& task) {
+            return task.second.last_restart >= WallTime{spare.create_time()};
+        };
+        const bool serves =
+            old.client_status() == model::AllocClientStatus::Running &&
+            std::ranges::none_of(
+                snapshot_.services_of_alloc(old.id()), &model::ServiceRegistration::unhealthy
+            );
+        return probes_.is_responsive(old.node_id()) && serves &&
+               std::ranges::none_of(old.task_states(), has_restarted);
     }
 
     ReplacementStep step_of_stopped(const AllocView& old, ReplacementTrial& trial) {

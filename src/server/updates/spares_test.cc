@@ -80,13 +80,39 @@ TEST_F(SpareInstances, AGroupWithoutTheSettingWaitsUntilItsNodeIsDown) {
     EXPECT_EQ(allocations(), 1);
 }
 
-TEST_F(SpareInstances, OneOfTheTwoStopsWhenTheNodeReturns) {
+TEST_F(SpareInstances, IsCancelledWhenTheNodeReturns) {
     const Uuid first = deploy();
     cluster.silence(cluster.node_of(first));
     cluster.advance(seconds(4));
     cluster.wake(cluster.node_of(first));
     cluster.advance(seconds(15));
-    EXPECT_EQ(cluster.live("web").size(), 1U);
+    EXPECT_THAT(cluster.live("web"), ElementsAre(first));
+}
+
+TEST_F(SpareInstances, OutlastsAnElectionWhileTheNodeIsSilent) {
+    const Uuid first = deploy();
+    cluster.silence(cluster.node_of(first));
+    cluster.advance(seconds(4));
+    cluster.fail_over();
+    cluster.advance(seconds(15));
+    EXPECT_THAT(cluster.live("web"), ElementsAre(::testing::Ne(first)));
+    EXPECT_EQ(allocations(), 2);
+}
+
+TEST_F(SpareInstances, StartsAfterAShutdownOnlyIfProbesHaveReachedTheMachine) {
+    testing::FakeNode& node = cluster.node_of(deploy());
+    cluster.silence(node);
+    cluster.post(NodeClosed{node.session});
+    cluster.advance(seconds(2));
+    ASSERT_GE(cluster.machine_probes.size(), 3U);
+    EXPECT_EQ(cluster.machine_probes[0].address, node.node.http_addr);
+    cluster.post(MachineSilent{node.node.id});
+    cluster.advance(seconds(1));
+    EXPECT_EQ(allocations(), 1) << "a firewall may drop the probes";
+    cluster.post(MachineResponded{node.node.id});
+    cluster.post(MachineSilent{node.node.id});
+    cluster.advance(milliseconds(100));
+    EXPECT_EQ(cluster.live("web").size(), 2U);
 }
 
 TEST_F(SpareInstances, WithoutRoomNothingIsEvictedAndTheRequestIsWithdrawn) {
@@ -132,7 +158,7 @@ TEST_F(SpareInstances, AnElectionOrAStalledLeaderStartsNone) {
 
 TEST_F(SpareInstances, StartsWhenTheDeadMachineWasTheLeader) {
     const Uuid node = lose_leader_with(deploy());
-    ASSERT_EQ(cluster.machine_probes.size(), 1U);
+    ASSERT_FALSE(cluster.machine_probes.empty());
     EXPECT_EQ(cluster.machine_probes[0].address, "10.0.0.1:4647");
     EXPECT_EQ(allocations(), 1);
     cluster.post(MachineSilent{node});
