@@ -36,10 +36,16 @@ void Session::watch_instance(Instant reached) {
         up_->stop_probing();
         return;
     }
-    if (!routing::is_silent(up_->probe(reached), at_stake)) {
+    const routing::Silence silence = up_->probe(reached);
+    if (!routing::is_silent(silence, at_stake)) {
         return;
     }
     backend.note_silence(reached);
+    // Other requests now avoid the instance. This one cannot be repeated, and may yet succeed.
+    if (at_stake == routing::Stake::Request &&
+        !routing::is_silent(silence, routing::Stake::Stream)) {
+        return;
+    }
     // The last instance keeps its timeouts, because the fault may be a short one. A request that
     // has nowhere to go still fails once the servers have given its instance up.
     const bool is_lost = !backend.is_listed && at_stake >= routing::Stake::Request;
