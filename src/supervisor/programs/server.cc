@@ -200,14 +200,6 @@ void Server::hurry_shutdown(std::int64_t now) {
 
 void Server::timers() {
     const std::int64_t now = monotonic_ns();
-    if (machine_shuts_down()) {
-        hurry_shutdown(now);
-    }
-    // Ends that no agent has heard of are on the disk.
-    idle_since_ns_ = !is_idle() ? 0 : idle_since_ns_ == 0 ? now : idle_since_ns_;
-    if (idle_since_ns_ != 0 && now - idle_since_ns_ >= kIdleNs) {
-        leave();
-    }
     std::vector<std::uint64_t> recheck;
     for (const std::uint64_t serial : timed_) {
         Task& task = *tasks_.at(serial);
@@ -259,6 +251,15 @@ void Server::timers() {
         }
     }
     std::erase_if(stuck_, [&](const Stuck& stuck) { return stuck.at_ns <= now; });
+    // This comes after the work above, which may have been the last: no event would follow it.
+    if (machine_shuts_down()) {
+        hurry_shutdown(now);
+    }
+    // Ends that no agent has heard of are on the disk.
+    idle_since_ns_ = !is_idle() ? 0 : idle_since_ns_ == 0 ? now : idle_since_ns_;
+    if (idle_since_ns_ != 0 && now - idle_since_ns_ >= kIdleNs) {
+        leave();
+    }
     if (exits_since_compaction_ < kExitsBetweenCompactions) {
         return;
     }
