@@ -13,6 +13,18 @@
 namespace nl::sched {
 namespace {
 
+bool fits_on_emptied_node(
+    const Input& in, std::span<const ExistingAlloc> allocs, const PlaceRequest& request
+) {
+    // Reservations, outages and maintenance pass, so they are no reason to stop an instance.
+    const Input lasting{.eval = in.eval, .snapshot = in.snapshot, .now = in.now, .rng = in.rng};
+    Rng rng = in.rng;
+    Placer emptied(lasting, *request.job, rng, {}, NodeScope::Returning);
+    emptied.add_existing(allocs);
+    emptied.release(*request.previous);
+    return emptied.fits_without_other_jobs(request);
+}
+
 /// Returns why the request must wait for other jobs, or null if it may be placed.
 const model::AllocMetric* reason_to_wait(const Turn* turn, const PlaceRequest& request) {
     const bool replaces_running =
@@ -210,15 +222,7 @@ private:
             request.previous->move_owner != model::ReplacementOwner::Drain) {
             return false;
         }
-        // Reservations, outages and maintenance pass, so they are no reason to stop an instance.
-        const Input lasting{
-            .eval = in_.eval, .snapshot = in_.snapshot, .now = in_.now, .rng = in_.rng
-        };
-        Rng rng = in_.rng;
-        Placer emptied(lasting, *request.job, rng, {}, NodeScope::Returning);
-        emptied.add_existing(allocs_);
-        emptied.release(*request.previous);
-        return !emptied.fits_without_other_jobs(request);
+        return !fits_on_emptied_node(in_, allocs_, request);
     }
 
     const Input& in_;
@@ -242,6 +246,25 @@ void place_changes(
     Assembly& assembly
 ) {
     PlacementPass(in, allocs, placer, assembly).run(changes);
+}
+
+bool can_run_elsewhere(
+    const state::Snapshot& snapshot, const state::AllocView& alloc, WallTime now
+) {
+    const auto allocs = existing_allocs(snapshot, alloc.namespace_(), alloc.job_id(), now);
+    const auto own = std::ranges::find(allocs, alloc.id(), &ExistingAlloc::id);
+    if (own == allocs.end()) {
+        return true;
+    }
+    model::Evaluation eval;
+    eval.namespace_ = alloc.namespace_();
+    eval.job_id = alloc.job_id();
+    const PlaceRequest request{
+        .group = own->group, .name_index = own->name_index, .job = &alloc.job(), .previous = &*own
+    };
+    return fits_on_emptied_node(
+        {.eval = eval, .snapshot = snapshot, .now = now, .rng = Rng(0)}, allocs, request
+    );
 }
 
 void place_gang(const Changes& changes, const Turn* turn, Placer& placer, Assembly& assembly) {

@@ -20,6 +20,12 @@ void place_changes(
     Assembly& assembly
 );
 
+/// Returns false if no other node could run this allocation of a draining node, even without its
+/// other jobs. Such an allocation stops without a successor.
+bool can_run_elsewhere(
+    const state::Snapshot& snapshot, const state::AllocView& alloc, WallTime now
+);
+
 /// Places all members or none. `turn` may be null.
 void place_gang(const Changes& changes, const Turn* turn, Placer& placer, Assembly& assembly);
 

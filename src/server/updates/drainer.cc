@@ -1,7 +1,9 @@
 #include "server/updates/drainer.h"
 
 #include "model/csi_use.h"
+#include "sched/placements.h"
 #include "sched/reconcile/group_capacity.h"
+#include "server/backups/backup_jobs.h"
 #include "server/nodes/node_evals.h"
 #include "server/updates/drain_waits.h"
 #include "server/updates/replacements.h"
@@ -125,13 +127,13 @@ public:
           wall_(wall),
           rng_(rng) {}
 
-    /// Moves what may go now, then system jobs, CSI plugins last. True if nothing is left to wait
-    /// for.
+    /// Moves what may go now, then stops what cannot move, then system jobs, CSI plugins last. True
+    /// if nothing is left to wait for.
     bool drain(const model::Node& node) {
         const bool forced = is_forced(*node.drain_strategy, wall_);
         std::vector<state::AllocView> system;
         std::vector<state::AllocView> plugins;
-        bool others = false;
+        std::vector<state::AllocView> ordinary;
         bool mounts = false;
         bool is_needed = false;
         for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
@@ -149,9 +151,12 @@ public:
             } else if (is_system(alloc.job())) {
                 system.push_back(alloc);
             } else {
-                others = true;
-                move_in_turn(alloc, forced);
+                ordinary.push_back(alloc);
             }
+        }
+        const bool others = !ordinary.empty();
+        for (const state::AllocView& alloc : forced ? ordinary : next_to_leave(ordinary)) {
+            move_in_turn(alloc, forced);
         }
         if (!others || forced) {
             for (const state::AllocView& alloc : system) {
@@ -177,6 +182,48 @@ public:
     }
 
 private:
+    /// Leaves out the services that cannot move, such as a database with its volume, for as long
+    /// as the drain waits for anything else of this node.
+    std::vector<state::AllocView> next_to_leave(const std::vector<state::AllocView>& allocs) {
+        std::map<GroupKey, std::vector<state::AllocView>> groups;
+        for (const state::AllocView& alloc : allocs) {
+            groups[{alloc.namespace_(), alloc.job_id(), alloc.task_group()}].push_back(alloc);
+        }
+        std::vector<state::AllocView> first;
+        for (const auto& [key, members] : groups) {
+            if (groups.size() > 1 && !stops_last(members)) {
+                first.insert(first.end(), members.begin(), members.end());
+            }
+        }
+        return first.empty() ? allocs : first;
+    }
+
+    bool stops_last(const std::vector<state::AllocView>& group) {
+        const state::AllocView& alloc = group.front();
+        if (const auto order = backup_order(alloc.job())) {
+            // An archiver ends only after its database.
+            return order->action == model::kArchiveWal;
+        }
+        const bool is_leaving = std::ranges::any_of(group, [](const state::AllocView& one) {
+            return asked_to_migrate(one) || one.server_terminal();
+        });
+        // The drain also waits for a group whose limit does not let it stop as a whole.
+        return alloc.job().type == "service" && !is_leaving &&
+               std::ssize(group) <= budget_of(alloc) &&
+               !sched::can_run_elsewhere(snapshot_, alloc, wall_);
+    }
+
+    /// Returns how many more allocations of this one's group may leave in this round.
+    std::int64_t& budget_of(const state::AllocView& alloc) {
+        const auto [room, is_new] =
+            budget_.try_emplace({alloc.namespace_(), alloc.job_id(), alloc.task_group()}, 0);
+        if (is_new && disruptions_.is_settled({alloc.namespace_(), alloc.job_id()})) {
+            room->second = sched::capacity_of(snapshot_, alloc, wall_)
+                               .room(sched::migrate_parallel(alloc.group()));
+        }
+        return room->second;
+    }
+
     void move_in_turn(const state::AllocView& alloc, bool forced) {
         if (forced ? !is_cleaning_up(alloc) : is_system(alloc.job())) {
             move(alloc, forced);
@@ -192,18 +239,9 @@ private:
             wall_ < failed->failed_at + kSuccessorRetriedAfter) {
             return;
         }
-        const GroupKey key{alloc.namespace_(), alloc.job_id(), alloc.task_group()};
-        auto room = budget_.find(key);
-        if (room == budget_.end()) {
-            const bool is_settled = disruptions_.is_settled({alloc.namespace_(), alloc.job_id()});
-            const std::int64_t spare =
-                is_settled
-                    ? sched::capacity_of(snapshot_, alloc, wall_).room(sched::migrate_parallel(alloc.group()))
-                    : 0;
-            room = budget_.emplace(key, spare).first;
-        }
-        if (!asked_to_migrate(alloc) && !alloc.server_terminal() && room->second > 0) {
-            --room->second;
+        std::int64_t& room = budget_of(alloc);
+        if (!asked_to_migrate(alloc) && !alloc.server_terminal() && room > 0) {
+            --room;
             move(alloc, false);
         }
     }

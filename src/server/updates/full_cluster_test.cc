@@ -147,6 +147,23 @@ TEST_P(FullCluster, ADrainWaitsForRoomThatAnotherJobUses) {
     EXPECT_FALSE(node(drained).drain_strategy);
 }
 
+TEST_P(FullCluster, ADrainStopsWhatCannotMoveLast) {
+    add_node();
+    fill_node();
+    const Uuid drained = add_node(16'000);
+    model::Job database = sched::testing::make_job("db", "service", 1);
+    database.task_groups[0].tasks[0].resources->cpu = 9000;
+    cluster.run_job(database);
+    deploy();
+    admin.drain(drained, hours(1));
+    cluster.advance(minutes(5));
+    EXPECT_EQ(cluster.live("db").size(), 1U);
+    admin.stop("filler");
+    cluster.advance(seconds(5));
+    EXPECT_THAT(cluster.live("db"), IsEmpty());
+    EXPECT_FALSE(node(drained).drain_strategy);
+}
+
 TEST_P(FullCluster, ACancelledDrainStopsNothingLater) {
     add_node();
     fill_node();
