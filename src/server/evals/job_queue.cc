@@ -438,6 +438,12 @@ void JobQueue::applied(const state::Effects& effects, Instant now, WallTime wall
         if (change.created || change.freed) {
             usage_changed_ = ++stamp_;
         }
+        const bool has_exited =
+            change.before == model::AllocClientStatus::Running && change.after != change.before;
+        if (const auto ended =
+                has_exited && !gates_.gates().empty() ? snapshot_.alloc(change.id) : std::nullopt) {
+            gates_.job_changed({ended->namespace_(), ended->job_id()});
+        }
         if (!change.freed) {
             continue;
         }
@@ -447,6 +453,15 @@ void JobQueue::applied(const state::Effects& effects, Instant now, WallTime wall
         note_progress(change.id, now);
         holds_changed();
         const auto alloc = snapshot_.alloc(change.id);
+        if (const auto own =
+                alloc ? by_job_.find({alloc->namespace_(), alloc->job_id()}) : by_job_.end();
+            own != by_job_.end()) {
+            // Under distinct_property, the allocation has kept its job from other nodes too.
+            Line& line = *waiters_.at(own->second).line;
+            if (has_distinct_rules(*line.job, line.groups)) {
+                force_open(line);
+            }
+        }
         const std::string_view quota =
             alloc ? state::quota_of_namespace(snapshot_, alloc->namespace_()) : "";
         if (!quota.empty()) {

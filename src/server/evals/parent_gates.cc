@@ -13,9 +13,20 @@ constexpr std::int64_t kReleasedAtOnce = 256;
 /// A release that the state does not show after this long was lost.
 constexpr Duration kReleaseTimeout = seconds(5);
 
+bool has_running_tasks(const state::Snapshot& snapshot, const JobKey& job) {
+    return std::ranges::any_of(
+        snapshot.allocs_of_job(job.first, job.second),
+        [](const state::AllocView alloc) {
+            return alloc.client_status() == model::AllocClientStatus::Running;
+        }
+    );
+}
+
 /// Returns true if the job counts against its parent's limit. Scheduled launches do not.
-bool counts_against_limit(const model::Job& job) {
-    return (job.dispatched || job.backfill_parallel > 0) && job.status != "dead" && !job.stop;
+bool counts_against_limit(const state::Snapshot& snapshot, const model::Job& job) {
+    return (job.dispatched || job.backfill_parallel > 0) &&
+           (job.stop ? has_running_tasks(snapshot, {job.namespace_, job.id}) : job.status != "dead"
+           );
 }
 
 std::int64_t limit_at_creation(const model::Job& child) {
@@ -55,7 +66,7 @@ bool waits_for_turn(const state::Snapshot& snapshot, const model::Job& child) {
 
 ParentGates::ParentGates(const state::Snapshot& snapshot) : snapshot_(snapshot) {
     for (const state::JobRow& row : snapshot_.jobs()) {
-        if (counts_against_limit(*row.job)) {
+        if (counts_against_limit(snapshot_, *row.job)) {
             track({row.job->namespace_, row.job->id}, row.job.get());
         }
     }
@@ -85,6 +96,10 @@ void ParentGates::eval_changed(const model::Evaluation& eval) {
 }
 
 void ParentGates::track(const JobKey& key, const model::Job* job) {
+    // A purged child keeps its place until it has exited.
+    if (job == nullptr && has_running_tasks(snapshot_, key)) {
+        return;
+    }
     if (const auto known = children_.extract(key)) {
         const Child& child = known.mapped();
         const JobKey parent{key.first, child.parent_id};
@@ -102,7 +117,7 @@ void ParentGates::track(const JobKey& key, const model::Job* job) {
             changed_.insert(parent);
         }
     }
-    if (job == nullptr || !counts_against_limit(*job)) {
+    if (job == nullptr || !counts_against_limit(snapshot_, *job)) {
         return;
     }
     const JobKey parent{key.first, job->parent_id};

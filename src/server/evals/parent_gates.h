@@ -1,7 +1,7 @@
 #pragma once
 // Holds back the children of a parent that limits how many run at once (`max_parallel`, or
 // `job backfill -parallel`). A child is registered without an evaluation and gets one here, in the
-// order of the queue. It counts against the limit until it is dead. Owned by the queue
+// order of the queue. It counts against the limit until it has exited. Owned by the queue
 // (job_queue.h), and rebuilt from a snapshot.
 
 #include "base/rng.h"

@@ -93,8 +93,18 @@ bool has_live_allocs(const state::Snapshot& snapshot, const model::Job& job) {
            });
 }
 
+bool has_distinct_rules(const model::Job& job, GroupList groups) {
+    return has_distinct_rule(job.constraints) ||
+           std::ranges::any_of(groups, [](const model::TaskGroup* group) {
+               return has_distinct_rule(group->constraints) ||
+                      std::ranges::any_of(
+                          group->tasks, has_distinct_rule, &model::Task::constraints
+                      );
+           });
+}
+
 bool needs_own_line(const state::Snapshot& snapshot, const model::Job& job, GroupList groups) {
-    if (job.type != "batch" || has_distinct_rule(job.constraints)) {
+    if (job.type != "batch" || has_distinct_rules(job, groups)) {
         return true;
     }
     const model::JobSummary* summary = snapshot.job_summary(job.namespace_, job.id);
@@ -103,8 +113,6 @@ bool needs_own_line(const state::Snapshot& snapshot, const model::Job& job, Grou
     }
     return std::ranges::any_of(groups, [&](const model::TaskGroup* group) {
         return !group->volumes.empty() || model::has_sticky_disk(*group) ||
-               has_distinct_rule(group->constraints) ||
-               std::ranges::any_of(group->tasks, has_distinct_rule, &model::Task::constraints) ||
                sched::docker_volume_nodes(snapshot, job, *group).has_value();
     });
 }

@@ -44,6 +44,7 @@ NodeRoom least_request(GroupList groups);
 
 /// Returns true if an allocation of any version of the job has not ended.
 bool has_live_allocs(const state::Snapshot& snapshot, const model::Job& job);
+bool has_distinct_rules(const model::Job& job, GroupList groups);
 /// Returns true if the job's placement depends on its own allocations or data.
 bool needs_own_line(const state::Snapshot& snapshot, const model::Job& job, GroupList groups);
 /// Returns a key that is equal for jobs whose `groups` the queue and the scheduler treat alike.
