@@ -36,6 +36,9 @@ void LeaderLifecycle::open(ApiBackend& backend) {
     if (!options.receivers.empty()) {
         auto parts = notification_store(options.region, parts_.consensus, parts_.keyring);
         parts.context = [this] { return parts_.contexts.make(); };
+        parts.report = [this](std::vector<server::Condition> conditions) {
+            parts_.contexts.report("receivers", std::move(conditions));
+        };
         notifications_ = std::make_unique<NotificationHost>(options.receivers, std::move(parts));
         notifications_->start(parts_.consensus.applier().snapshot());
     }

@@ -21,6 +21,8 @@ using server::DeliveryResult;
 constexpr Duration kRecordRetry = seconds(1);
 /// With very many jobs, the conditions are read less often, to use at most this share of a core.
 constexpr std::int64_t kWatchTimeDivisor = 10;
+/// A receiver that fails for a shorter time gets its messages with the first retries.
+constexpr Duration kReceiverFailsAfter = seconds(30);
 
 bool may_concern(const state::AllocChange& change, const state::Snapshot& snapshot) {
     if (change.rollout_failed) {
@@ -157,7 +159,31 @@ void NotificationHost::try_to_lead() {
     act();
 }
 
+void NotificationHost::report_failing_receivers() {
+    std::vector<server::Condition> failing;
+    for (const auto& receiver : receivers_) {
+        const bool has_lasted = io::wall_now() >= receiver->problem_since + kReceiverFailsAfter;
+        if (!conditions_ || receiver->problem.empty() || !has_lasted) {
+            continue;
+        }
+        // The error is left out, because more users may read conditions than the receivers.
+        const std::string title = fmt::format("receiver \"{}\"", receiver->settings.rules.receiver);
+        failing.push_back(server::make_condition(
+            server::ConditionKind::ReceiverFails,
+            {.id = "notify/" + receiver->settings.rules.receiver,
+             .name = "notifications",
+             .title = title,
+             .reason = "the leader cannot deliver messages to " + title,
+             .help = "Repair the receiver or its notify block. To see the error, or to clear this "
+                     "status afterwards: nomad-lite operator notify test",
+             .since = receiver->problem_since}
+        ));
+    }
+    parts_.report(std::move(failing));
+}
+
 void NotificationHost::watch_conditions() {
+    report_failing_receivers();
     const Instant begun = io::now();
     static_cast<void>(contain("notifications", [&] {
         const api::Context context = parts_.context();
@@ -381,6 +407,9 @@ void NotificationHost::test(
                 parts_.read_variable,
                 stopping_
             );
+            if (delivery.end == DeliveryResult::Sent) {
+                loop_.must_post([receiver] { receiver->problem.clear(); });
+            }
             const std::lock_guard lock(tests->mutex);
             tests->results.emplace_back(Value::Map{
                 {"Name", receiver->settings.rules.receiver},

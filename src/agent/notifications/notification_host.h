@@ -33,6 +33,8 @@ public:
         std::function<void(StringMap items, std::function<void(bool)> done)> store_sent_record;
         ReadVariable read_variable;
         std::function<api::Context()> context;
+        /// Replaces the conditions of the receivers that fail.
+        std::function<void(std::vector<server::Condition>)> report;
     };
 
     NotificationHost(std::vector<ReceiverSettings> receivers, Parts parts);
@@ -67,6 +69,7 @@ private:
 
     void try_to_lead();
     void watch_conditions();
+    void report_failing_receivers();
     void send_heartbeats();
     void act();
     void arm(Instant due);

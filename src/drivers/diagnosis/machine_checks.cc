@@ -10,6 +10,7 @@
 #include "supervisor/launch.h"
 
 #include <arpa/inet.h>
+#include <fmt/ranges.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -185,6 +186,20 @@ void check_resolver(MachineProblems& out) {
     }
 }
 
+/// Returns Sufficient for a directory that is missing, or is on one of the agent's own disks.
+DiskLevel level_of_other_disk(const MachineCheckOptions& options, const std::string& directory) {
+    struct stat other{};
+    const auto is_same_disk = [&](const std::string& own) {
+        struct stat info{};
+        return ::stat(own.c_str(), &info) == 0 && info.st_dev == other.st_dev;
+    };
+    if (::stat(directory.c_str(), &other) != 0 ||
+        std::ranges::any_of(options.directories, is_same_disk)) {
+        return DiskLevel::Sufficient;
+    }
+    return disk_level(space_of(file_system_of(directory)), options.min_free_bytes, false);
+}
+
 }  // namespace
 
 DiskLevel disk_level(
@@ -250,20 +265,28 @@ MachineProblems check_disks(const MachineCheckOptions& options, bool was_full) {
     return without_ignored({problem}, options);
 }
 
+MachineProblems check_volume_disks(const MachineCheckOptions& options) {
+    std::vector<std::string> full;
+    for (const std::string& directory : options.volume_directories) {
+        if (level_of_other_disk(options, directory) == DiskLevel::Full) {
+            full.push_back(directory);
+        }
+    }
+    if (full.empty()) {
+        return {};
+    }
+    const std::string message = fmt::format(
+        "The disk of the volumes in {} is nearly full, so their writes may fail. Enlarge it, or "
+        "delete files from it.",
+        fmt::join(full, ", ")
+    );
+    return {{"volume-disk-full", message, "df -h", true}};
+}
+
 MachineProblems check_docker_disk(
     const MachineCheckOptions& options, const std::string& directory
 ) {
-    struct stat docker{};
-    const auto is_same_disk = [&](const std::string& own) {
-        struct stat info{};
-        return ::stat(own.c_str(), &info) == 0 && info.st_dev == docker.st_dev;
-    };
-    if (::stat(directory.c_str(), &docker) != 0 ||
-        std::ranges::any_of(options.directories, is_same_disk)) {
-        return {};
-    }
-    const DiskLevel level =
-        disk_level(space_of(file_system_of(directory)), options.min_free_bytes, false);
+    const DiskLevel level = level_of_other_disk(options, directory);
     if (level == DiskLevel::Sufficient) {
         return {};
     }

@@ -24,6 +24,8 @@ struct MachineCheckOptions {
     std::string bridge_subnet_ipv6;
     /// The names of problems that are not reported.
     std::vector<std::string> ignored;
+    /// The directories of writable host volumes, which may be on other disks.
+    std::vector<std::string> volume_directories{};
 };
 
 struct DiskSpace {
@@ -49,6 +51,9 @@ std::vector<model::NodeProblem> check_disks(const MachineCheckOptions& options, 
 std::vector<model::NodeProblem> check_docker_disk(
     const MachineCheckOptions& options, const std::string& directory
 );
+
+/// Checks the disks of host volumes that are not among the agent's.
+std::vector<model::NodeProblem> check_volume_disks(const MachineCheckOptions& options);
 
 /// Runs all other checks. This blocks on the firewall tools, which require root.
 std::vector<model::NodeProblem> check_machine(const MachineCheckOptions& options);

@@ -26,6 +26,7 @@ constexpr auto kConditionRules = std::to_array<ConditionRule>({
     {ConditionKind::ServerDown, "server-down", "server", "down", NoticeKind::ServerDown, seconds(20), "responds again, or was removed"},
     {ConditionKind::NoQuorum, "no-quorum", "cluster", "down", NoticeKind::NoQuorum, seconds(20), "has a leader again"},
     {ConditionKind::ServerDiskFull, "server-disk-full", "server", "unhealthy", NoticeKind::ServerDiskFull, {}, "accepts writes again"},
+    {ConditionKind::ReceiverFails, "receiver-fails", "server", "degraded", NoticeKind::NodeProblem, minutes(10), "accepts notifications again"},
     {ConditionKind::CertificateExpires, "certificate-expires", "certificate", "degraded", NoticeKind::CertificateExpires, {}, "was renewed, or is no longer used"},
     {ConditionKind::BackupFailed, "backup-failed", "backup", "failed", NoticeKind::JobFailed, {}, "no longer fails"},
     {ConditionKind::NotArchived, "not-archived", "volume", "degraded", NoticeKind::JobFailed, seconds(30), "is being archived again"},

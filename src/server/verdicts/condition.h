@@ -26,6 +26,8 @@ enum class ConditionKind : unsigned char {
     NoQuorum,
     ServerDiskFull,
     CertificateExpires,
+    /// The leader cannot deliver notifications to a receiver.
+    ReceiverFails,
     /// Receivers that select the jobs "backup.*" get the notifications of these two.
     BackupFailed,
     NotArchived,

@@ -7,13 +7,32 @@
 #include "io/clock.h"
 #include "io/log.h"
 
+#include <linux/magic.h>
+#include <sys/vfs.h>
+
 #include <algorithm>
+#include <array>
 
 namespace nl::agent {
 namespace {
 
 constexpr Duration kFastCheckInterval = seconds(5);
 constexpr Duration kSlowCheckInterval = minutes(1);
+
+/// A file server that does not respond would block all checks.
+bool is_network_directory(const std::string& directory) {
+    constexpr auto kTypes = std::to_array<std::uint32_t>(
+        {NFS_SUPER_MAGIC,
+         CIFS_SUPER_MAGIC,
+         SMB2_SUPER_MAGIC,
+         CEPH_SUPER_MAGIC,
+         FUSE_SUPER_MAGIC,
+         V9FS_MAGIC}
+    );
+    struct statfs disk{};
+    return ::statfs(directory.c_str(), &disk) == 0 &&
+           std::ranges::count(kTypes, static_cast<std::uint32_t>(disk.f_type)) > 0;
+}
 
 }  // namespace
 
@@ -26,6 +45,13 @@ Result<drivers::MachineCheckOptions> node_check_options(
     out.directories = {
         config.state_dir.value_or(data_dir), config.alloc_dir.value_or(data_dir + "/alloc")
     };
+    out.volume_directories = {config.host_volumes_dir.value_or(data_dir + "/host_volumes")};
+    for (const auto& [name, volume] : config.host_volume) {
+        if (volume.path && !volume.read_only.value_or(false)) {
+            out.volume_directories.push_back(*volume.path);
+        }
+    }
+    std::erase_if(out.volume_directories, is_network_directory);
     out.ports = {
         {80, 80, "tcp", "published sites"},
         {443, 443, "tcp", "published sites"},
@@ -99,6 +125,7 @@ void ProblemMonitor::check() {
     }
     for (const auto& more :
          {options_.other_problems(),
+          drivers::check_volume_disks(options_.checks),
           drivers::check_docker_disk(options_.checks, options_.docker_directory())}) {
         for (const model::NodeProblem& problem : more) {
             if (std::ranges::count(options_.checks.ignored, problem.name) == 0) {
