@@ -4,12 +4,14 @@
 #include "model/runs/steps.h"
 #include "server/backups/backup_jobs.h"
 #include "server/notifications/cluster_event_log.h"
+#include "server/verdicts/submissions.h"
 #include "server/verdicts/verdicts.h"
 #include "state/queries/items.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -257,6 +259,13 @@ std::vector<Notice> NoticeFinder::find(
         const std::size_t before = out.size();
         find_in(one, snapshot, out);
         find_unhealthy(one, snapshot, out);
+        // A failure that the waiting user misses is notified as a condition.
+        const auto attended =
+            std::ranges::remove_if(out | std::views::drop(before), [&](const Notice& notice) {
+                const auto job = snapshot.job(notice.namespace_, notice.job_id);
+                return job != nullptr && is_submitted_to_wait(*job);
+            });
+        out.erase(attended.begin(), attended.end());
         for (std::size_t i = before; i < out.size(); ++i) {
             out[i].index = one.index;
             out[i].time = one.time;

@@ -271,11 +271,15 @@ void NotificationPlan::ended(
     } else {
         found->dropped += sent.message.count;
     }
+    // After "resolved", silence would mean that all is well. Each resolution allows one message.
+    const bool is_resolved = sent.message.notices.back().is_resolved;
+    const Duration waived = is_resolved ? found->rules.repeat : Duration{};
     if (const auto later = found->open.find(key); later != found->open.end()) {
         // It arrived while this message was in flight.
-        later->second.due = now + repeat_of(found->rules, later->second.message.notices.back());
+        later->second.due =
+            now + repeat_of(found->rules, later->second.message.notices.back()) - waived;
     }
-    record_.receivers[receiver].last[std::move(key)] = {sent.last_index, wall};
+    record_.receivers[receiver].last[std::move(key)] = {sent.last_index, wall - waived};
     settle(*found, wall);
 }
 

@@ -344,7 +344,17 @@ private:
         std::map<std::string_view, std::int64_t> failing_of_group;
         std::int64_t failing = 0;
         bool only_canaries = true;
+        // A successor has until its replacement's deadline, whose failure has its own status.
+        std::set<Uuid> starting;
         for (const AllocView& alloc : live_) {
+            if (const auto& record = alloc.details().replacement; record && record->pending) {
+                starting.insert(record->successor);
+            }
+        }
+        for (const AllocView& alloc : live_) {
+            if (starting.contains(alloc.id())) {
+                continue;
+            }
             auto found = check_trouble(alloc, out.contains(alloc.id()), filled_roles);
             if (!found) {
                 continue;

@@ -270,6 +270,10 @@ model::Verdict with_outages(
     const state::Snapshot& snapshot, const model::Job& job, WallTime now, model::Verdict verdict
 ) {
     if (verdict.problem) {
+        // An outage comes before other problems, whatever its cause is called.
+        if (group_without_instance(snapshot, job) != nullptr && has_job_started(snapshot, job)) {
+            verdict.rank = 0;
+        }
         return verdict;
     }
     if (auto suspended = suspended_schedule(snapshot, job, now)) {

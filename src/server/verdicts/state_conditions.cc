@@ -4,6 +4,7 @@
 #include "server/evals/queue_answers.h"
 #include "server/verdicts/machine_condition.h"
 #include "server/verdicts/outages.h"
+#include "server/verdicts/submissions.h"
 #include "server/verdicts/verdicts.h"
 
 #include <fmt/ranges.h>
@@ -56,7 +57,7 @@ void add_outage(
     out.push_back(std::move(outage));
 }
 
-Condition job_condition(model::Subject subject) {
+Condition job_condition(const model::Job& job, model::Subject subject, WallTime now) {
     Condition out = condition_of_subject(ConditionKind::Job, std::move(subject));
     const model::Verdict& verdict = out.subject.verdict;
     const bool has_failing_checks =
@@ -65,6 +66,11 @@ Condition job_condition(model::Subject subject) {
     out.is_announced = has_failing_checks;
     if (verdict.word == "failed" || verdict.word == "failing") {
         out.notice.kind = NoticeKind::JobFailed;
+    }
+    // No event has been notified for this job, and its user has stopped waiting.
+    if (verdict.word == "failed" && is_submitted_to_wait(job) &&
+        now >= WallTime{verdict.since} + kFailureSeenWithin) {
+        out.delay = {};
     }
     return out;
 }
@@ -168,7 +174,7 @@ std::vector<Condition> state_conditions(
         }
         add_outage(snapshot, job, subject, out);
         if (subject.verdict.problem) {
-            out.push_back(job_condition(std::move(subject)));
+            out.push_back(job_condition(job, std::move(subject), now));
         }
     }
     for (const model::Node& node : snapshot.nodes()) {

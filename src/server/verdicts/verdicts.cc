@@ -12,6 +12,7 @@
 #include "server/verdicts/alloc_evidence.h"
 #include "server/verdicts/job_evidence.h"
 #include "server/verdicts/outages.h"
+#include "server/verdicts/submissions.h"
 
 #include <fmt/format.h>
 
@@ -182,7 +183,12 @@ model::Verdict job_verdict(
         if (auto verdict = backup_job_verdict(state, job, seen, now)) {
             return std::move(*verdict);
         }
-        return with_outages(state, job, now, verdict_from_observation(seen, job));
+        model::Verdict verdict = verdict_from_observation(seen, job);
+        if (verdict.word == "failed" && is_failure_seen(state, job)) {
+            verdict.problem = false;
+            verdict.rank += std::ssize(verdicts::words());
+        }
+        return with_outages(state, job, now, std::move(verdict));
     });
 }
 
