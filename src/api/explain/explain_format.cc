@@ -1,6 +1,7 @@
 #include "api/explain/explain_format.h"
 
 #include "model/allocation/task_event_words.h"
+#include "server/verdicts/status_names.h"
 
 #include <fmt/format.h>
 
@@ -90,10 +91,12 @@ std::vector<std::string> verdict_sentences(
     std::string_view subject, const model::Verdict& verdict
 ) {
     const std::string& word = verdict.word;
-    const std::string_view verb = word == "failed" || word == "finished"       ? "has "
-                                  : word == "stopped" || word == "rolled back" ? "was "
-                                  : word == "needs promotion"                  ? ""
-                                                                               : "is ";
+    const std::string_view verb =
+        word == server::verdicts::Word::Failed || word == server::verdicts::Word::Finished ? "has "
+        : word == server::verdicts::Word::Stopped || word == server::verdicts::Word::RolledBack
+            ? "was "
+        : word == server::verdicts::Word::NeedsPromotion ? ""
+                                                         : "is ";
     std::vector<std::string> out{fmt::format(
         "{} {}{}{}{}.", subject, verb, word, verdict.reason.empty() ? "" : ": ", verdict.reason
     )};

@@ -4,6 +4,7 @@
 #include "api/handling/listing.h"
 #include "base/strings.h"
 #include "expr/filter_fields.h"
+#include "server/verdicts/status_names.h"
 #include "server/verdicts/verdict_table.h"
 #include "server/verdicts/verdicts.h"
 #include "state/queries/network.h"
@@ -19,13 +20,16 @@ namespace {
 bool is_own_status(std::string_view word, StatusOf noun) {
     switch (noun) {
         case StatusOf::Node:
-            return word == "ready" || word == "down" || word == "disconnected";
+            return word == server::verdicts::Word::Ready || word == server::verdicts::Word::Down ||
+                   word == server::verdicts::Word::Disconnected;
         case StatusOf::Run:
-            return word == "running" || word == "failed" || word == "stopped";
+            return word == server::verdicts::Word::Running ||
+                   word == server::verdicts::Word::Failed ||
+                   word == server::verdicts::Word::Stopped;
         case StatusOf::Job:
             break;
     }
-    return word == "running";
+    return word == server::verdicts::Word::Running;
 }
 
 /// Returns the length of the first token: a name, a quoted string, or one character.

@@ -3,6 +3,7 @@
 #include "api/handling/listing.h"
 #include "api/runs/job_runs.h"
 #include "server/evals/queue_answers.h"
+#include "server/verdicts/status_names.h"
 #include "server/verdicts/verdicts.h"
 
 #include <algorithm>
@@ -72,7 +73,7 @@ std::vector<model::RunStrip> run_strips(const Context& c, std::string_view ns, W
         Gathered& strip =
             by_job.try_emplace({job.namespace_, id}, Gathered{job.namespace_, id}).first->second;
         strip.runs.push_back(&job);
-        strip.failed += verdict.word == "failed" ? 1 : 0;
+        strip.failed += verdict.word == server::verdicts::Word::Failed ? 1 : 0;
         strip.newest = std::max(strip.newest, job.submit_time);
     }
     std::vector<Gathered*> order;

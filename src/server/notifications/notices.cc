@@ -4,6 +4,7 @@
 #include "model/runs/steps.h"
 #include "server/backups/backup_jobs.h"
 #include "server/notifications/cluster_event_log.h"
+#include "server/verdicts/status_names.h"
 #include "server/verdicts/submissions.h"
 #include "server/verdicts/verdicts.h"
 #include "state/queries/items.h"
@@ -288,7 +289,8 @@ void NoticeFinder::find_unhealthy(
         const auto job = snapshot.job(key.first, key.second);
         const model::Verdict verdict =
             job != nullptr ? job_verdict(snapshot, *job, effects.time) : model::Verdict{};
-        if ((verdict.word != "unhealthy" && verdict.word != "degraded") ||
+        if ((verdict.word != verdicts::Word::Unhealthy && verdict.word != verdicts::Word::Degraded
+            ) ||
             std::exchange(unhealthy_[key], verdict.since) == verdict.since) {
             continue;
         }

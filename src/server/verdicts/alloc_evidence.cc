@@ -370,7 +370,11 @@ Evidence failure_of(const state::Snapshot& state, const AllocView& alloc) {
     if (alloc.client_status() == AllocClientStatus::Lost) {
         out.what =
             fmt::format("node \"{}\" was lost while the allocation was running", alloc.node_name());
-        out.hint = {"node-lost", "Bring the node back, or allow the group to reschedule.", "alloc"};
+        out.hint = {
+            std::string(name_of(Cause::NodeLost)),
+            "Bring the node back, or allow the group to reschedule.",
+            "alloc"
+        };
     } else {
         if (out.what.empty() && alloc.client_status() == AllocClientStatus::Failed) {
             out.what = alloc.client_description();

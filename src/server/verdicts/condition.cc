@@ -17,19 +17,19 @@ namespace {
 // The delays of servers are longer than a restart or an election takes.
 // clang-format off
 constexpr auto kConditionRules = std::to_array<ConditionRule>({
-    {ConditionKind::Job, "job", "job", "unhealthy", NoticeKind::JobUnhealthy, hours(24), "no longer needs attention"},
-    {ConditionKind::Node, "node", "node", "unhealthy", NoticeKind::NodeProblem, hours(24), "no longer needs attention"},
-    {ConditionKind::ServiceDown, "service-down", "job", "down", NoticeKind::ServiceDown, kServiceDownAfter, "has ended"},
-    {ConditionKind::Machine, "machine", "machine", "degraded", NoticeKind::NodeProblem, seconds(30), "is gone"},
-    {ConditionKind::LinkBroken, "link-broken", "link", "disconnected", NoticeKind::LinkBroken, {}, "has no broken link any more"},
-    {ConditionKind::OperationStalled, "operation-stalled", "operation", "waiting", NoticeKind::OperationStalled, {}, "has continued or was rolled back"},
-    {ConditionKind::ServerDown, "server-down", "server", "down", NoticeKind::ServerDown, seconds(20), "responds again, or was removed"},
-    {ConditionKind::NoQuorum, "no-quorum", "cluster", "down", NoticeKind::NoQuorum, seconds(20), "has a leader again"},
-    {ConditionKind::ServerDiskFull, "server-disk-full", "server", "unhealthy", NoticeKind::ServerDiskFull, {}, "accepts writes again"},
-    {ConditionKind::ReceiverFails, "receiver-fails", "server", "degraded", NoticeKind::NodeProblem, minutes(10), "accepts notifications again"},
-    {ConditionKind::CertificateExpires, "certificate-expires", "certificate", "degraded", NoticeKind::CertificateExpires, {}, "was renewed, or is no longer used"},
-    {ConditionKind::BackupFailed, "backup-failed", "backup", "failed", NoticeKind::JobFailed, {}, "no longer fails"},
-    {ConditionKind::NotArchived, "not-archived", "volume", "degraded", NoticeKind::JobFailed, seconds(30), "is being archived again"},
+    {ConditionKind::Job, "job", "job", verdicts::Word::Unhealthy, NoticeKind::JobUnhealthy, hours(24), "no longer needs attention"},
+    {ConditionKind::Node, "node", "node", verdicts::Word::Unhealthy, NoticeKind::NodeProblem, hours(24), "no longer needs attention"},
+    {ConditionKind::ServiceDown, "service-down", "job", verdicts::Word::Down, NoticeKind::ServiceDown, kServiceDownAfter, "has ended"},
+    {ConditionKind::Machine, "machine", "machine", verdicts::Word::Degraded, NoticeKind::NodeProblem, seconds(30), "is gone"},
+    {ConditionKind::LinkBroken, "link-broken", "link", verdicts::Word::Disconnected, NoticeKind::LinkBroken, {}, "has no broken link any more"},
+    {ConditionKind::OperationStalled, "operation-stalled", "operation", verdicts::Word::Waiting, NoticeKind::OperationStalled, {}, "has continued or was rolled back"},
+    {ConditionKind::ServerDown, "server-down", "server", verdicts::Word::Down, NoticeKind::ServerDown, seconds(20), "responds again, or was removed"},
+    {ConditionKind::NoQuorum, "no-quorum", "cluster", verdicts::Word::Down, NoticeKind::NoQuorum, seconds(20), "has a leader again"},
+    {ConditionKind::ServerDiskFull, "server-disk-full", "server", verdicts::Word::Unhealthy, NoticeKind::ServerDiskFull, {}, "accepts writes again"},
+    {ConditionKind::ReceiverFails, "receiver-fails", "server", verdicts::Word::Degraded, NoticeKind::NodeProblem, minutes(10), "accepts notifications again"},
+    {ConditionKind::CertificateExpires, "certificate-expires", "certificate", verdicts::Word::Degraded, NoticeKind::CertificateExpires, {}, "was renewed, or is no longer used"},
+    {ConditionKind::BackupFailed, "backup-failed", "backup", verdicts::Word::Failed, NoticeKind::JobFailed, {}, "no longer fails"},
+    {ConditionKind::NotArchived, "not-archived", "volume", verdicts::Word::Degraded, NoticeKind::JobFailed, seconds(30), "is being archived again"},
 });
 // clang-format on
 
@@ -89,14 +89,16 @@ Condition make_condition(ConditionKind kind, const ConditionFacts& facts) {
     const ConditionRule& rule = condition_rule(kind);
     verdicts::Evidence evidence{.what = facts.reason, .since = facts.since};
     evidence.hint.argument = facts.help;
-    const verdicts::StatusRule status{rule.name, rule.word, "{what}", "{argument}"};
+    const verdicts::StatusRule status{.word = rule.word, .reason = "{what}", .help = "{argument}"};
+    model::Verdict verdict = verdicts::verdict_of(status, evidence, {"", ""});
+    verdict.cause = rule.name;
     return condition_of_subject(
         kind,
         {std::string(rule.subject),
          facts.namespace_,
          facts.id,
          facts.name.empty() ? facts.id : facts.name,
-         verdicts::verdict_of(status, evidence, {"", ""})},
+         std::move(verdict)},
         facts.title
     );
 }

@@ -5,6 +5,7 @@
 #include "base/time.h"
 #include "model/answers/cluster_overview.h"
 #include "server/notifications/notices.h"
+#include "server/verdicts/status_names.h"
 
 #include <span>
 #include <string>
@@ -40,7 +41,7 @@ struct ConditionRule {
     std::string_view name;
     /// Subject::kind, and the default Verdict::word.
     std::string_view subject;
-    std::string_view word;
+    verdicts::Word word;
     NoticeKind notice;
     /// How long the condition lasts before it is notified.
     Duration delay;

@@ -77,16 +77,14 @@ std::string filled(std::string_view text, const Evidence& e, const StatusSubject
 model::Verdict verdict_of(
     const StatusRule& status_rule, const Evidence& evidence, const StatusSubject& subject
 ) {
-    const auto word = std::ranges::find(words(), status_rule.word, &Word::text);
-    NL_ASSERT(word != words().end());
     model::Verdict out;
-    out.word = word->text;
-    out.tone = word->tone;
+    out.word = name_of(status_rule.word);
+    out.tone = tone_of(status_rule.word);
     out.problem = !status_rule.help.empty();
-    out.rank = (word - words().begin()) + (out.problem ? 0 : std::ssize(words()));
+    out.rank = static_cast<std::int64_t>(status_rule.word) + (out.problem ? 0 : kWordCount);
     out.since = evidence.since.unix_ns;
     out.until = evidence.until.unix_ns;
-    out.cause = status_rule.cause;
+    out.cause = name_of(status_rule.cause);
     out.reason = filled(status_rule.reason, evidence, subject);
     std::ranges::replace_if(out.reason, [](unsigned char c) { return c < ' ' || c == 0x7F; }, ' ');
     if (!out.problem) {

@@ -675,9 +675,9 @@ bool blame_child(
         // Remove {hint} from the hint, or it would expand recursively.
         parent.run.hint.help = strings::trim(strings::replace_all(status_rule->help, "{hint}", ""));
     }
-    parent.states.run = verdict.word == "failed"    ? Run::Failed
-                        : verdict.word == "waiting" ? Run::Blocked
-                                                    : Run::Failing;
+    parent.states.run = verdict.word == Word::Failed    ? Run::Failed
+                        : verdict.word == Word::Waiting ? Run::Blocked
+                                                        : Run::Failing;
     return true;
 }
 

@@ -28,18 +28,18 @@ constexpr Duration kClockSkewMax = minutes(2);
 
 // clang-format off
 constexpr verdicts::StatusRule kNoInstanceRule{
-    "no-instance", "down", "{what}", "Find out what the next allocation waits for: nomad-lite job status -explain{namespace} {job}", verdicts::Source::Job, "explain"};
+    verdicts::Cause::NoInstance, verdicts::Word::Down, "{what}", "Find out what the next allocation waits for: nomad-lite job status -explain{namespace} {job}", verdicts::Source::Job, "explain"};
 constexpr verdicts::StatusRule kOutOfContactRule{
-    "node-unreachable", "unreachable", "{what}", "Check that the machine is on, and that its agent runs and can reach the servers.", verdicts::Source::Job, "alloc"};
+    verdicts::Cause::NodeUnreachable, verdicts::Word::Unreachable, "{what}", "Check that the machine is on, and that its agent runs and can reach the servers.", verdicts::Source::Job, "alloc"};
 constexpr verdicts::StatusRule kCutOffRule{
-    "cut-off", "degraded", "{what}", "{hint}", verdicts::Source::Job, "alloc"};
+    verdicts::Cause::CutOff, verdicts::Word::Degraded, "{what}", "{hint}", verdicts::Source::Job, "alloc"};
 constexpr verdicts::StatusRule kBrokenLinkRule{
-    "link-broken", "disconnected", "{what}", "Allow UDP port {argument} between these machines. More: nomad-lite network status {node}"};
+    verdicts::Cause::LinkBroken, verdicts::Word::Disconnected, "{what}", "Allow UDP port {argument} between these machines. More: nomad-lite network status {node}"};
 constexpr verdicts::StatusRule kStalledRule{
-    "operation-stalled", "waiting", "{what}", "It continues by itself once the cause is gone. To cancel it: {argument}"};
+    verdicts::Cause::OperationStalled, verdicts::Word::Waiting, "{what}", "It continues by itself once the cause is gone. To cancel it: {argument}"};
 constexpr verdicts::StatusRule kSuspendedRule{
-    "launch-in-future", "waiting", "{what}", "Check the clocks of the servers. {argument}"};
-constexpr verdicts::StatusRule kRetryingRule{"operation-retrying", "waiting", "{what}"};
+    verdicts::Cause::LaunchInFuture, verdicts::Word::Waiting, "{what}", "Check the clocks of the servers. {argument}"};
+constexpr verdicts::StatusRule kRetryingRule{verdicts::Cause::OperationRetrying, verdicts::Word::Waiting, "{what}"};
 // clang-format on
 
 bool is_reachable_instance(const state::Snapshot& snapshot, const state::AllocView& alloc) {
@@ -283,9 +283,10 @@ model::Verdict with_outages(
         return std::move(*cut_off);
     }
     // Any other status means that no instance is wanted now.
-    const bool is_on_its_way =
-        verdict.word == "starting" || verdict.word == "updating" || verdict.word == "waiting";
-    const model::TaskGroup* group = is_on_its_way || verdict.word == "healthy"
+    const bool is_on_its_way = verdict.word == verdicts::Word::Starting ||
+                               verdict.word == verdicts::Word::Updating ||
+                               verdict.word == verdicts::Word::Waiting;
+    const model::TaskGroup* group = is_on_its_way || verdict.word == verdicts::Word::Healthy
                                         ? group_without_instance(snapshot, job)
                                         : nullptr;
     if (const auto evidence =

@@ -180,7 +180,9 @@ TEST_F(Outages, ARestartIsNotAnOutageAtOnce) {
 }
 
 TEST_F(Outages, ACommandInAHintDoesNotRunIntoTheNextSentence) {
-    const verdicts::StatusRule rule{"cause", "waiting", "", "{hint} More: nomad-lite top"};
+    const verdicts::StatusRule rule{
+        verdicts::Cause::NoRoom, verdicts::Word::Waiting, "", "{hint} More: nomad-lite top"
+    };
     const verdicts::Evidence evidence{.hint = {.help = "Move it: nomad-lite volume move a b"}};
     EXPECT_EQ(
         verdict_of(rule, evidence, {"", ""}).help,

@@ -61,14 +61,15 @@ Condition job_condition(const model::Job& job, model::Subject subject, WallTime 
     Condition out = condition_of_subject(ConditionKind::Job, std::move(subject));
     const model::Verdict& verdict = out.subject.verdict;
     const bool has_failing_checks =
-        verdict.word == "unhealthy" ||
-        (verdict.word == "degraded" && verdict.cause != "cut-off" && verdict.cause != "node-away");
+        verdict.word == verdicts::Word::Unhealthy ||
+        (verdict.word == verdicts::Word::Degraded && verdict.cause != verdicts::Cause::CutOff &&
+         verdict.cause != verdicts::Cause::NodeAway);
     out.is_announced = has_failing_checks;
-    if (verdict.word == "failed" || verdict.word == "failing") {
+    if (verdict.word == verdicts::Word::Failed || verdict.word == verdicts::Word::Failing) {
         out.notice.kind = NoticeKind::JobFailed;
     }
     // No event has been notified for this job, and its user has stopped waiting.
-    if (verdict.word == "failed" && is_submitted_to_wait(job) &&
+    if (verdict.word == verdicts::Word::Failed && is_submitted_to_wait(job) &&
         now >= WallTime{verdict.since} + kFailureSeenWithin) {
         out.delay = {};
     }
@@ -78,7 +79,7 @@ Condition job_condition(const model::Job& job, model::Subject subject, WallTime 
 Condition node_condition(model::Subject subject) {
     Condition out = condition_of_subject(ConditionKind::Node, std::move(subject));
     const std::string& cause = out.subject.verdict.cause;
-    if (cause == "driver-broken") {
+    if (cause == verdicts::Cause::DriverBroken) {
         out.delay = condition_rule(ConditionKind::Machine).delay;
     } else if (const auto event = parse_notice_kind(cause)) {
         out.notice.kind = *event;

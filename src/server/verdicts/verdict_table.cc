@@ -8,17 +8,6 @@
 namespace nl::server::verdicts {
 namespace {
 
-constexpr auto kWords = std::to_array<Word>({
-    {"down", "bad"},        {"failing", "bad"},          {"unhealthy", "bad"},
-    {"failed", "bad"},      {"disconnected", "bad"},     {"unreachable", "bad"},
-    {"degraded", "wait"},   {"waiting", "wait"},         {"rolled back", "wait"},
-    {"outdated", "wait"},   {"needs promotion", "wait"}, {"draining", "busy"},
-    {"ineligible", "wait"}, {"paused", "wait"},          {"updating", "busy"},
-    {"starting", "busy"},   {"running", "good"},         {"healthy", "good"},
-    {"scheduled", "good"},  {"ready", "good"},           {"finished", "off"},
-    {"stopped", "off"},
-});
-
 /// A set of state values. The default matches every value.
 template <class State>
 class AnyOf {
@@ -56,95 +45,95 @@ constexpr AnyOf<Kind> kLaunchers{Kind::Periodic, Kind::Parameterized};
 // clang-format off
 constexpr JobRule kJobRules[] = {
     {{.life = {Life::Stopped}},
-     {"stopped", "stopped"}},
+     {Cause::Stopped, Word::Stopped}},
 
     // Periodic and parameterized jobs take their status from their runs.
     {{.kind = kLaunchers, .run = {Run::Failed}},
-     {"last-run-failed", "failed", "its last run failed: {what}", "{hint} The next run that succeeds clears this.", Source::Run}},
+     {Cause::LastRunFailed, Word::Failed, "its last run failed: {what}", "{hint} The next run that succeeds clears this.", Source::Run}},
     {{.kind = kLaunchers, .run = {Run::Failing}},
-     {"run-failing", "failing", "in a run, {what}", "{hint}", Source::Run}},
+     {Cause::RunFailing, Word::Failing, "in a run, {what}", "{hint}", Source::Run}},
     {{.kind = kLaunchers, .run = {Run::Blocked}},
-     {"run-waits", "waiting", "a run is waiting: {what}", "{hint}", Source::Run}},
+     {Cause::RunWaits, Word::Waiting, "a run is waiting: {what}", "{hint}", Source::Run}},
     {{.kind = kLaunchers, .life = {Life::Off}},
-     {"schedule-off", "paused", "its schedule is disabled"}},
+     {Cause::ScheduleOff, Word::Paused, "its schedule is disabled"}},
     {{.kind = {Kind::Periodic}},
-     {"scheduled", "scheduled"}},
+     {Cause::Scheduled, Word::Scheduled}},
     {{.kind = {Kind::Parameterized}},
-     {"dispatchable", "ready", "waiting for dispatch"}},
+     {Cause::Dispatchable, Word::Ready, "waiting for dispatch"}},
 
     // Finished jobs.
     {{.life = {Life::Off}},
-     {"count-zero", "stopped", "its count is 0"}},
+     {Cause::CountZero, Word::Stopped, "its count is 0"}},
     {{.run = {Run::Failed}},
-     {"run-failed", "failed", "{what}", "{hint} Then run the job again.", Source::Run}},
+     {Cause::RunFailed, Word::Failed, "{what}", "{hint} Then run the job again.", Source::Run}},
     {{.life = {Life::Over}, .run = {Run::Succeeded}},
-     {"finished", "finished", "", "", Source::Run}},
+     {Cause::Finished, Word::Finished, "", "", Source::Run}},
     {{.life = {Life::Over}, .run = {Run::Stopped}},
-     {"run-stopped", "stopped", "it was stopped before it finished", "", Source::Run}},
+     {Cause::RunStopped, Word::Stopped, "it was stopped before it finished", "", Source::Run}},
 
     // Active failures.
     {{.tasks = {Tasks::Failing}},
-     {"task-fails", "failing", "{share} failed: {what}", "{hint}", Source::Tasks}},
+     {Cause::TaskFails, Word::Failing, "{share} failed: {what}", "{hint}", Source::Tasks}},
     {{.checks = {Checks::AllFail}, .release = {Release::Failed}},
-     {"check-fails", "unhealthy", "{what}", "{hint} The last update failed. Run a corrected version, or go back: nomad-lite job rollback{namespace} {job}", Source::Checks}},
+     {Cause::CheckFails, Word::Unhealthy, "{what}", "{hint} The last update failed. Run a corrected version, or go back: nomad-lite job rollback{namespace} {job}", Source::Checks}},
     {{.checks = {Checks::AllFail}},
-     {"check-fails", "unhealthy", "{what}", "{hint}", Source::Checks}},
+     {Cause::CheckFails, Word::Unhealthy, "{what}", "{hint}", Source::Checks}},
     {{.tasks = {Tasks::CanaryFailing}},
-     {"canary-fails", "failing", "the canary of version {version} failed: {what}", "{hint} Run a corrected version, or abort this deployment: nomad-lite deployment fail{namespace} {deployment}", Source::Tasks}},
+     {Cause::CanaryFails, Word::Failing, "the canary of version {version} failed: {what}", "{hint} Run a corrected version, or abort this deployment: nomad-lite deployment fail{namespace} {deployment}", Source::Tasks}},
     {{.checks = {Checks::CanaryFails}},
-     {"canary-check-fails", "unhealthy", "the canary of version {version} is not healthy: {what}", "{hint} Run a corrected version, or abort this deployment: nomad-lite deployment fail{namespace} {deployment}", Source::Checks}},
+     {Cause::CanaryCheckFails, Word::Unhealthy, "the canary of version {version} is not healthy: {what}", "{hint} Run a corrected version, or abort this deployment: nomad-lite deployment fail{namespace} {deployment}", Source::Checks}},
     {{.release = {Release::BadFiles}},
-     {"changed-files", "failing", "unhealthy after a template change: {what}", "Correct the changed variable or secret. Until then, the other allocations keep their old files.", Source::Release, "variables"}},
+     {Cause::ChangedFiles, Word::Failing, "unhealthy after a template change: {what}", "Correct the changed variable or secret. Until then, the other allocations keep their old files.", Source::Release, "variables"}},
     {{.release = {Release::NotReplaced}},
-     {"successor-failed", "degraded", "a new allocation failed, so the old one keeps running with its old files: {what}", "{hint} Correct the cause, such as a changed secret, or try again: nomad-lite job restart -rolling{namespace} {job}", Source::Release}},
+     {Cause::SuccessorFailed, Word::Degraded, "a new allocation failed, so the old one keeps running with its old files: {what}", "{hint} Correct the cause, such as a changed secret, or try again: nomad-lite job restart -rolling{namespace} {job}", Source::Release}},
     {{.checks = {Checks::SomeFail}, .release = {Release::Failed}},
-     {"some-checks-fail", "degraded", "the last update failed, and in {share}, {what}", "{hint} Run a corrected version, or go back: nomad-lite job rollback{namespace} {job}", Source::Checks}},
+     {Cause::SomeChecksFail, Word::Degraded, "the last update failed, and in {share}, {what}", "{hint} Run a corrected version, or go back: nomad-lite job rollback{namespace} {job}", Source::Checks}},
     {{.checks = {Checks::SomeFail}},
-     {"some-checks-fail", "degraded", "in {share}, {what}", "{hint}", Source::Checks}},
+     {Cause::SomeChecksFail, Word::Degraded, "in {share}, {what}", "{hint}", Source::Checks}},
     {{.tasks = {Tasks::Away}},
-     {"node-away", "degraded", "{share} cannot be reached: {what}", "Bring the node back, or have the allocation replaced now: nomad-lite alloc stop{namespace} {alloc}", Source::Tasks, "alloc"}},
+     {Cause::NodeAway, Word::Degraded, "{share} cannot be reached: {what}", "Bring the node back, or have the allocation replaced now: nomad-lite alloc stop{namespace} {alloc}", Source::Tasks, "alloc"}},
 
     // Conditions that keep the job from its desired state.
     {{.tasks = {Tasks::Blocked}},
-     {"task-blocked", "waiting", "{what}", "{hint}", Source::Tasks}},
+     {Cause::TaskBlocked, Word::Waiting, "{what}", "{hint}", Source::Tasks}},
     {{.room = {Room::Lacking}},
-     {"no-room", "waiting", "{what}", "{hint} More: nomad-lite job status -explain{namespace} {job}", Source::Room, "explain"}},
+     {Cause::NoRoom, Word::Waiting, "{what}", "{hint} More: nomad-lite job status -explain{namespace} {job}", Source::Room, "explain"}},
     {{.release = {Release::RolledBack}},
-     {"rolled-back", "rolled back", "version {version} was rolled back: {what}", "{hint} Then run a corrected version.", Source::Release, "versions"}},
+     {Cause::RolledBack, Word::RolledBack, "version {version} was rolled back: {what}", "{hint} Then run a corrected version.", Source::Release, "versions"}},
     {{.release = {Release::Failed}},
-     {"update-failed", "outdated", "the update to version {version} failed, and an older version is running: {what}", "{hint} Then run a corrected version, or revert.", Source::Release, "versions"}},
+     {Cause::UpdateFailed, Word::Outdated, "the update to version {version} failed, and an older version is running: {what}", "{hint} Then run a corrected version, or revert.", Source::Release, "versions"}},
     {{.release = {Release::AwaitsPromotion}},
-     {"needs-promotion", "needs promotion", "the canaries of version {version} are healthy", "Promote them: nomad-lite job promote{namespace} {job}", Source::Release, "promote"}},
+     {Cause::NeedsPromotion, Word::NeedsPromotion, "the canaries of version {version} are healthy", "Promote them: nomad-lite job promote{namespace} {job}", Source::Release, "promote"}},
     {{.life = {Life::Over}},
-     {"nothing-runs", "failing", "no allocations are running, and none will be rescheduled", "Run the job again, or force rescheduling: nomad-lite job eval -force-reschedule{namespace} {job}", Source::Job, "explain"}},
+     {Cause::NothingRuns, Word::Failing, "no allocations are running, and none will be rescheduled", "Run the job again, or force rescheduling: nomad-lite job eval -force-reschedule{namespace} {job}", Source::Job, "explain"}},
     {{.tasks = {Tasks::DataReplaced}},
-     {"data-replaced", "degraded", "{what}", "If the earlier data is needed, restore it. This status clears after a day, or when the allocation is replaced: nomad-lite alloc stop{namespace} {alloc}", Source::Tasks, "alloc"}},
+     {Cause::DataReplaced, Word::Degraded, "{what}", "If the earlier data is needed, restore it. This status clears after a day, or when the allocation is replaced: nomad-lite alloc stop{namespace} {alloc}", Source::Tasks, "alloc"}},
 
     // In progress or healthy.
     {{.run = {Run::Paused}},
-     {"run-paused", "paused", "its run is paused"}},
+     {Cause::RunPaused, Word::Paused, "its run is paused"}},
     {{.release = {Release::Paused}},
-     {"update-paused", "paused", "the update to version {version} is paused", "", Source::Release}},
+     {Cause::UpdatePaused, Word::Paused, "the update to version {version} is paused", "", Source::Release}},
     {{.room = {Room::Turn}},
-     {"waits-for-turn", "waiting", "{what}", "", Source::Room}},
+     {Cause::WaitsForTurn, Word::Waiting, "{what}", "", Source::Room}},
     {{.tasks = {Tasks::Waiting}},
-     {"task-waits", "waiting", "{what}", "", Source::Tasks}},
+     {Cause::TaskWaits, Word::Waiting, "{what}", "", Source::Tasks}},
     {{.tasks = {Tasks::Paused}},
-     {"task-paused", "paused", "{what}", "", Source::Tasks}},
+     {Cause::TaskPaused, Word::Paused, "{what}", "", Source::Tasks}},
     {{.release = {Release::Rolling}},
-     {"updating", "updating", "version {version}: {what}", "", Source::Release}},
+     {Cause::Updating, Word::Updating, "version {version}: {what}", "", Source::Release}},
     {{.release = {Release::First}},
-     {"first-deployment", "starting", "{what}", "", Source::Release}},
+     {Cause::FirstDeployment, Word::Starting, "{what}", "", Source::Release}},
     {{.kind = {Kind::Batch}, .run = {Run::Going}},
-     {"running", "running", "", "", Source::Run}},
+     {Cause::Running, Word::Running, "", "", Source::Run}},
     {{.tasks = {Tasks::None, Tasks::Starting}},
-     {"starting", "starting"}},
+     {Cause::Starting, Word::Starting}},
     {{.kind = {Kind::Batch}, .tasks = {Tasks::Running}},
-     {"running", "running"}},
+     {Cause::Running, Word::Running}},
     {{.kind = {Kind::Service}, .tasks = {Tasks::Running}, .checks = {Checks::Pending}},
-     {"checks-pending", "starting", "its checks have not passed yet"}},
+     {Cause::ChecksPending, Word::Starting, "its checks have not passed yet"}},
     {{.kind = {Kind::Service}, .tasks = {Tasks::Running}, .checks = {Checks::Passing}},
-     {"healthy", "healthy"}},
+     {Cause::Healthy, Word::Healthy}},
 };
 
 struct NodeRule {
@@ -156,25 +145,25 @@ struct NodeRule {
 
 constexpr NodeRule kNodeRules[] = {
     {{Contact::Down}, {}, {},
-     {"node-down", "down", "it has stopped sending heartbeats", "Check that the machine is on, and that its agent runs and can reach the servers. Its allocations are rescheduled if other nodes have capacity. If the machine is lost, remove it: nomad-lite node remove {node}"}},
+     {Cause::NodeDown, Word::Down, "it has stopped sending heartbeats", "Check that the machine is on, and that its agent runs and can reach the servers. Its allocations are rescheduled if other nodes have capacity. If the machine is lost, remove it: nomad-lite node remove {node}"}},
     {{Contact::Disconnected}, {}, {},
-     {"node-disconnected", "disconnected", "it has stopped sending heartbeats; its allocations may still reconnect", "Check that the machine is on, and that its agent runs and can reach the servers."}},
+     {Cause::NodeDisconnected, Word::Disconnected, "it has stopped sending heartbeats; its allocations may still reconnect", "Check that the machine is on, and that its agent runs and can reach the servers."}},
     {{Contact::Lost}, {}, {},
-     {"node-unreachable", "unreachable", "it is not connected to the servers", "Check that the machine is on, and that its agent runs and can reach the servers. The node gets no new allocations, and is marked down when its heartbeat expires."}},
+     {Cause::NodeUnreachable, Word::Unreachable, "it is not connected to the servers", "Check that the machine is on, and that its agent runs and can reach the servers. The node gets no new allocations, and is marked down when its heartbeat expires."}},
     {{}, {Intake::Draining}, {},
-     {"node-draining", "draining", "its allocations are migrating to other nodes", "Wait, or cancel the drain: nomad-lite node drain -disable {node}"}},
+     {Cause::NodeDraining, Word::Draining, "its allocations are migrating to other nodes", "Wait, or cancel the drain: nomad-lite node drain -disable {node}"}},
     {{Contact::Initializing}, {}, {},
-     {"node-starting", "starting"}},
+     {Cause::NodeStarting, Word::Starting}},
     {{}, {}, {Drivers::DiskFull},
-     {"node-disk-full", "unhealthy", "its disk is nearly full, so it gets no new allocations", "Free space on that machine, or enlarge its disk. To delete the files of finished allocations: nomad-lite system gc"}},
+     {Cause::NodeDiskFull, Word::Unhealthy, "its disk is nearly full, so it gets no new allocations", "Free space on that machine, or enlarge its disk. To delete the files of finished allocations: nomad-lite system gc"}},
     {{}, {}, {Drivers::Broken},
-     {"driver-broken", "unhealthy", "{what}", "Fix the driver's error on that machine. Until then, no tasks that use the driver are placed on the node."}},
+     {Cause::DriverBroken, Word::Unhealthy, "{what}", "Fix the driver's error on that machine. Until then, no tasks that use the driver are placed on the node."}},
     {{}, {Intake::Drained}, {},
-     {"node-drained", "ineligible", "it was drained and gets no allocations", "To return the node to service: nomad-lite node eligibility -enable {node}"}},
+     {Cause::NodeDrained, Word::Ineligible, "it was drained and gets no allocations", "To return the node to service: nomad-lite node eligibility -enable {node}"}},
     {{}, {Intake::Ineligible}, {},
-     {"node-ineligible", "ineligible", "it gets no new allocations", "To return the node to service: nomad-lite node eligibility -enable {node}"}},
+     {Cause::NodeIneligible, Word::Ineligible, "it gets no new allocations", "To return the node to service: nomad-lite node eligibility -enable {node}"}},
     {{Contact::Ready}, {Intake::Eligible}, {Drivers::Working},
-     {"node-ready", "ready"}},
+     {Cause::NodeReady, Word::Ready}},
 };
 
 struct ServiceRule {
@@ -184,25 +173,17 @@ struct ServiceRule {
 
 constexpr ServiceRule kServiceRules[] = {
     {{Checks::AllFail},
-     {"check-fails", "unhealthy", "{what}", "{hint}"}},
+     {Cause::CheckFails, Word::Unhealthy, "{what}", "{hint}"}},
     {{Checks::SomeFail, Checks::CanaryFails},
-     {"some-checks-fail", "degraded", "in {share}, {what}", "{hint}"}},
+     {Cause::SomeChecksFail, Word::Degraded, "in {share}, {what}", "{hint}"}},
     {{Checks::Pending},
-     {"checks-pending", "starting", "its checks have not passed yet"}},
+     {Cause::ChecksPending, Word::Starting, "its checks have not passed yet"}},
     {{Checks::Passing},
-     {"healthy", "healthy"}},
+     {Cause::Healthy, Word::Healthy}},
 };
 // clang-format on
 
 }  // namespace
-
-std::span<const Word> words() {
-    return kWords;
-}
-
-bool is_word(std::string_view text) {
-    return std::ranges::find(kWords, text, &Word::text) != kWords.end();
-}
 
 const StatusRule* matching_rule(const JobStates& s) {
     for (const auto& [when, then] : kJobRules) {

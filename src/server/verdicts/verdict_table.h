@@ -3,22 +3,12 @@
 // and the first matching row of its table applies. No table has a catch-all row; verdicts_test.cc
 // checks that every combination is covered.
 
+#include "server/verdicts/status_names.h"
+
 #include <cstdint>
-#include <span>
 #include <string_view>
 
 namespace nl::server::verdicts {
-
-// ---- status values
-
-struct Word {
-    std::string_view text;
-    /// The category of the status value: good, busy, wait, bad or off.
-    std::string_view tone;
-};
-/// Returns all status values, worst first.
-std::span<const Word> words();
-bool is_word(std::string_view text);
 
 // ---- states
 
@@ -109,8 +99,8 @@ struct NodeStates {
 enum class Source : unsigned char { Job, Tasks, Checks, Room, Release, Run };
 
 struct StatusRule {
-    std::string_view cause;
-    std::string_view word;
+    Cause cause{};
+    Word word{};
     /// The reason for the status and the suggested fix. Both may contain placeholders (evidence.h).
     /// A rule without help does not indicate a problem.
     std::string_view reason{};

@@ -51,8 +51,9 @@ std::string_view run_status_of(const verdicts::JobObservation& seen, const model
         case Succeeded:
             return "complete";
         case Failed:
-            return seen.run.hint.cause == "node-lost" && !model::is_workflow(job) ? "lost"
-                                                                                  : "failed";
+            return seen.run.hint.cause == verdicts::Cause::NodeLost && !model::is_workflow(job)
+                       ? "lost"
+                       : "failed";
         case Stopped:
             return "stopped";
         case Going:
@@ -116,11 +117,11 @@ std::optional<model::Verdict> backup_job_verdict(
     WallTime now
 ) {
     // clang-format off
-    constexpr verdicts::StatusRule kMadeUp{"made-up", "finished", "it failed, but a later job has done its work"};
-    constexpr verdicts::StatusRule kUnplaced{"no-room", "waiting", "{what}", "It starts once the volume's node is ready and eligible, and has restic. To cancel it: nomad-lite job stop -purge{namespace} {job}", verdicts::Source::Room, "explain"};
-    constexpr verdicts::StatusRule kRepeatable{"run-failed", "failed", "{what}", "{hint} Then try again: nomad-lite volume backup{namespace} {argument}"};
-    constexpr verdicts::StatusRule kArchiver{"run-failed", "failed", "{what}", "{hint} While the database runs, a new archiver starts within a minute."};
-    constexpr verdicts::StatusRule kRestore{"run-failed", "failed", "{what}", "{hint} Then repeat the restore, or dismiss this: nomad-lite job stop -purge{namespace} {job}"};
+    constexpr verdicts::StatusRule kMadeUp{verdicts::Cause::MadeUp, verdicts::Word::Finished, "it failed, but a later job has done its work"};
+    constexpr verdicts::StatusRule kUnplaced{verdicts::Cause::NoRoom, verdicts::Word::Waiting, "{what}", "It starts once the volume's node is ready and eligible, and has restic. To cancel it: nomad-lite job stop -purge{namespace} {job}", verdicts::Source::Room, "explain"};
+    constexpr verdicts::StatusRule kRepeatable{verdicts::Cause::RunFailed, verdicts::Word::Failed, "{what}", "{hint} Then try again: nomad-lite volume backup{namespace} {argument}"};
+    constexpr verdicts::StatusRule kArchiver{verdicts::Cause::RunFailed, verdicts::Word::Failed, "{what}", "{hint} While the database runs, a new archiver starts within a minute."};
+    constexpr verdicts::StatusRule kRestore{verdicts::Cause::RunFailed, verdicts::Word::Failed, "{what}", "{hint} Then repeat the restore, or dismiss this: nomad-lite job stop -purge{namespace} {job}"};
     // clang-format on
     const bool has_failed = seen.states.run == verdicts::Run::Failed;
     const auto order = !job.periodic && (has_failed || seen.states.room == verdicts::Room::Lacking)
@@ -165,8 +166,8 @@ model::Verdict contained_verdict(const Uuid& id, const Compute& compute) {
         }
     }
     verdicts::StatusRule unknown{};
-    unknown.word = "degraded";
-    unknown.cause = "internal-error";
+    unknown.word = verdicts::Word::Degraded;
+    unknown.cause = verdicts::Cause::InternalError;
     unknown.reason = "an internal error prevents computing the status";
     unknown.help = "This is a bug in nomad-lite. Please report it, with the server's log.";
     return verdict_of(unknown, verdicts::Evidence{}, {"", ""});
@@ -184,9 +185,9 @@ model::Verdict job_verdict(
             return std::move(*verdict);
         }
         model::Verdict verdict = verdict_from_observation(seen, job);
-        if (verdict.word == "failed" && is_failure_seen(state, job)) {
+        if (verdict.word == verdicts::Word::Failed && is_failure_seen(state, job)) {
             verdict.problem = false;
-            verdict.rank += std::ssize(verdicts::words());
+            verdict.rank += verdicts::kWordCount;
         }
         return with_outages(state, job, now, std::move(verdict));
     });

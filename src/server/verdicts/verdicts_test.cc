@@ -87,7 +87,7 @@ TEST(VerdictTable, EveryProblemHasReasonAndHelpAndEveryWordIsUsed) {
             << "text stays text, in one line";
         EXPECT_EQ(verdict.help.contains("Fix 'a'\\''b'."), status_rule->help.contains("{hint}"));
     }
-    EXPECT_EQ(message.size(), words().size());
+    EXPECT_EQ(message.size(), std::size_t{kWordCount});
 }
 
 TEST(VerdictTable, NoHarmGoesUntold) {
@@ -99,9 +99,10 @@ TEST(VerdictTable, NoHarmGoesUntold) {
                                s.run == Run::Failed;
         const StatusRule* status_rule = matching_rule(s);
         ASSERT_NE(status_rule, nullptr);
-        ASSERT_TRUE(!works || is_harmed == !status_rule->help.empty()) << status_rule->cause;
-        ASSERT_TRUE(s.life != Life::Stopped || status_rule->word == "stopped")
-            << status_rule->cause;
+        ASSERT_TRUE(!works || is_harmed == !status_rule->help.empty())
+            << name_of(status_rule->cause);
+        ASSERT_TRUE(s.life != Life::Stopped || status_rule->word == Word::Stopped)
+            << name_of(status_rule->cause);
     }
 }
 
