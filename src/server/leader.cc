@@ -745,6 +745,12 @@ std::shared_ptr<const QueueReport> Leader::queue(const QueueQuery& query) const 
                               : std::make_shared<const QueueReport>(duties_->queue.report(query));
 }
 
+void Leader::check_invariants() const {
+    if (duties_ != nullptr) {
+        duties_->replacements.check_invariants(duties_->snapshot);
+    }
+}
+
 LeaderStatus Leader::status() const {
     LeaderStatus s;
     if (duties_ == nullptr) {

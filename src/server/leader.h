@@ -240,6 +240,8 @@ public:
     LeaderStatus status() const;
     /// Returns the waiting jobs, or null if this server is not the leader.
     std::shared_ptr<const QueueReport> queue(const QueueQuery& query) const;
+    /// Asserts the invariants that are too slow to check in production.
+    void check_invariants() const;
 
 private:
     struct Duties;

@@ -243,6 +243,7 @@ public:
     void advance(Duration span) {
         const Instant end = now + span;
         settle();
+        leader_.check_invariants();
         while (true) {
             Instant next = leader_.next_deadline();
             for (const auto& [id, node] : nodes_) {

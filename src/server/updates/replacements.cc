@@ -287,6 +287,29 @@ void Replacements::applied(
     }
 }
 
+void Replacements::check_invariants(const state::Snapshot& snapshot) const {
+    for (const AllocView old : snapshot.allocs()) {
+        const model::AllocReplacement* record = old.details().replacement.get();
+        if (record == nullptr || record->owner == ReplacementOwner::None) {
+            continue;
+        }
+        const bool is_open = state::is_open_replacement(record);
+        NL_ASSERT(!is_open || open_.contains(old.id()));
+        NL_ASSERT(!is_open || old.details().desired_transition.migrate.value_or(false));
+        NL_ASSERT(
+            !record->pending || (is_open && record->order == model::ReplacementOrder::StartFirst)
+        );
+        NL_ASSERT((record->result == model::ReplacementResult::Failed) == !record->failure.empty());
+        NL_ASSERT(record->result != model::ReplacementResult::Succeeded || old.terminal());
+        NL_ASSERT((record->owner == ReplacementOwner::Restart) == !record->owner_id.is_nil());
+        NL_ASSERT(record->deadline > Duration{});
+        if (const auto next = snapshot.alloc(record->successor)) {
+            NL_ASSERT(next->job_id() == old.job_id() && next->task_group() == old.task_group());
+            NL_ASSERT(next->create_index() > record->create_index);
+        }
+    }
+}
+
 void Replacements::nudge(Instant now) {
     if (!open_.empty()) {
         due_ = std::min(due_, now + kReplacementsCheckedAfter);

@@ -65,6 +65,10 @@ public:
     );
     Instant next_deadline() const { return open_.empty() ? Instant::max() : due_; }
 
+    /// Asserts that the records agree with their allocations, and that each open one is followed.
+    /// It reads every allocation, so only tests and the simulator call it.
+    void check_invariants(const state::Snapshot& snapshot) const;
+
 private:
     Duration interval_;
     const NodeProbes& probes_;
