@@ -159,6 +159,7 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
         .driver = choose_submission_driver(context, *api),
         .image = context.text("image"),
         .limits = limits,
+        .waits = context.on("wait"),
     };
     if (files.upload) {
         NL_TRY_VOID(upload_submitted_files(context, *api, files, submission));

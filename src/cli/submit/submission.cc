@@ -4,6 +4,7 @@
 #include "base/size_text.h"
 #include "base/strings.h"
 #include "compose/hcl_text.h"
+#include "model/runs/submitted.h"
 
 #include <algorithm>
 
@@ -272,6 +273,10 @@ Result<std::string> submission_file(const Submission& submission) {
     compose::HclBody file;
     compose::HclBody& job = file.block("job", {submission.id});
     job.set_text("type", "batch");
+    job.block("meta").set_text(
+        model::kSubmittedMeta,
+        submission.waits ? model::kSubmittedToWait : model::kSubmittedDetached
+    );
     if (!submission.inputs.empty() || !submission.collect.empty()) {
         job.block("retain").set_text("age", short_duration(kSubmissionRetention));
     }

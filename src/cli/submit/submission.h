@@ -38,6 +38,8 @@ struct Submission {
     std::string upload{};
     std::int64_t upload_bytes{};
     ItemLimits limits{};
+    /// The user waits for the result.
+    bool waits{};
 };
 
 /// Returns a job ID made of the name of the command's script or program, and `suffix`.

@@ -8,6 +8,7 @@
 #include "model/allocation/event_cause.h"
 #include "model/allocation/instance_data.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitted.h"
 
 #include <algorithm>
 #include <utility>
@@ -445,6 +446,11 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
         }
         add_event(c, events::killed());
         die(c, kill_fails_);
+        return;
+    }
+    // A pipeline exits with 0 when the memory limit kills any but its last program.
+    if (result.oom_killed && alloc_->job->meta.contains(model::kSubmittedMeta)) {
+        decide(c, restarts_.after_failure(c.now.wall, c.rng), exited.last_error);
         return;
     }
     decide(c, restarts_.after_exit(result, c.now.wall, c.rng), exited.last_error);
