@@ -13,7 +13,8 @@ import pytest
 from deploy_support import write
 from drill.machines import OUTSIDE, Room
 from drill.observers import SHOP, Client
-from drill.steps import STEPS, Drill
+from drill.runner import Drill
+from drill.steps import STEPS
 from engines import usable
 from observability.test_notifications import Webhook
 from s3_server import S3Server
@@ -53,7 +54,7 @@ def test_the_drill(seed, tmp_path):
         try:
             drill.set_up()
             for name in steps_of(seed):
-                drill.take(name)
+                drill.take(name, STEPS[name][0])
         except Exception as error:
             for log in [*Path(room.folder).glob("m*.log"), *Path(room.folder).glob("m*/*.log")]:
                 shutil.copy(log, tmp_path / "-".join(log.relative_to(room.folder).parts))
