@@ -152,7 +152,7 @@ Result<std::unique_ptr<Api>> Context::open_api() const {
         }
     }
     NL_TRY_OR(auto http, environment_->connect_http(options), "Error initializing client");
-    return std::make_unique<Api>(std::move(http), settings);
+    return std::make_unique<Api>(std::move(http), settings, ReadRetries{environment_});
 }
 
 Result<io::BatchQueueClient*> Context::batch_queue() {

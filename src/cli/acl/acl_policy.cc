@@ -89,8 +89,10 @@ Result<int> run_policy_delete(Context& context, Api& api) {
 }
 
 Result<int> run_policy_self(Context& context, Api& api) {
-    const auto token = api.get({"acl", "token", "self"});
-    if (token && Doc(*token)["Type"].text() == "management") {
+    NL_TRY_OR(
+        const Value token, api.find_if_allowed({"acl", "token", "self"}), "Error fetching WI policies"
+    );
+    if (Doc(token)["Type"].text() == "management") {
         context.ui().line("This is a management token. No individual policies are assigned.");
         return 0;
     }

@@ -78,12 +78,12 @@ Result<std::string> ensure_user_policy(const Context& context, Api& api, const s
 Result<StoredLogin> describe_servers(const Context& context, Api& api) {
     const HttpOptions http = connection_of(context, api.settings().address).http;
     StoredLogin out{.addresses = {http.address}, .server_name = http.tls_server_name};
-    const auto authority = api.get({"cluster", "authority"});
-    if (authority && !server_urls(*authority).empty()) {
-        out.addresses = server_urls(*authority);
-        out.ca_cert = Doc(*authority)["Certificate"].text();
+    NL_TRY(const Value authority, api.find_if_allowed({"cluster", "authority"}));
+    if (!server_urls(authority).empty()) {
+        out.addresses = server_urls(authority);
+        out.ca_cert = Doc(authority)["Certificate"].text();
         // Only servers have this name, and it works through any address.
-        out.server_name = fmt::format("server.{}.nomad", Doc(*authority)["Region"].text());
+        out.server_name = fmt::format("server.{}.nomad", Doc(authority)["Region"].text());
         out.discovers = true;
     } else if (!http.ca_cert.empty()) {
         NL_TRY(out.ca_cert, context.env().read_file(http.ca_cert));

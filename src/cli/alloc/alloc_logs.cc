@@ -149,20 +149,20 @@ void set_tail(const Context& context, Wish& wish) {
 }
 
 /// Allocations that the servers have forgotten and whose output a node has kept.
-Value::List find_kept(Api& api, const std::string& typed) {
+Result<Value::List> find_kept(Api& api, const std::string& typed) {
     if (typed.size() < 2 ||
         typed.find_first_not_of("0123456789abcdefABCDEF-") != std::string::npos) {
         return {};
     }
     // All nodes are asked, so only where no server knows of it.
-    const auto known = api.get(
+    const auto known = api.probe(
         {"allocations"}, {{"prefix", typed.substr(0, typed.size() / 2 * 2)}, {"namespace", "*"}}
     );
     if (!known || !Doc(*known).list().empty()) {
         return {};
     }
-    const auto kept = api.get({"kept-logs"}, {{"prefix", typed}});
-    return kept ? Doc(*kept).list() : Value::List{};
+    NL_TRY(const Value kept, api.find_if_allowed({"kept-logs"}, {{"prefix", typed}}));
+    return Doc(kept).list();
 }
 
 Result<int> print_kept(
@@ -210,7 +210,8 @@ Result<int> run_alloc_logs(Context& context) {
     const std::string named =
         context.text("task").empty() ? context.argument(1) : context.text("task");
     if (!context.on("job")) {
-        if (const Value::List kept = find_kept(*api, typed); !kept.empty()) {
+        NL_TRY(const Value::List kept, find_kept(*api, typed));
+        if (!kept.empty()) {
             return print_kept(context, *api, kept, named);
         }
     }

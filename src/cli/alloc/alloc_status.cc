@@ -147,9 +147,9 @@ private:
         if (followup.empty() || !alloc_["NextAllocation"].text().empty()) {
             return;
         }
-        const auto eval = api_.get({"evaluation", followup});
-        if (eval && !Doc(*eval)["WaitUntil"].is_null()) {
-            const WallTime until = read_time(Doc(*eval)["WaitUntil"]);
+        const Value eval = api_.get_for_display({"evaluation", followup});
+        if (!Doc(eval)["WaitUntil"].is_null()) {
+            const WallTime until = read_time(Doc(eval)["WaitUntil"]);
             if (!until.is_zero() && until > context_.env().now()) {
                 out.emplace_back(
                     "Reschedule Eligibility", time_distance(until, context_.env().now())
@@ -216,20 +216,20 @@ private:
             return;
         }
         context_.line("\nPrivate Address = {}", address);
-        if (const auto calls = api_.get({"allocation", alloc_["ID"].text(), "rejected-calls"})) {
-            for (const std::string& call : texts(Doc(*calls).list())) {
+        if (const Value calls = api_.get_for_display({"allocation", alloc_["ID"].text(), "rejected-calls"}); !calls.is_null()) {
+            for (const std::string& call : texts(Doc(calls).list())) {
                 context_.line("Rejected: {}", call);
             }
         }
     }
 
     void show_checks() const {
-        const auto checks = api_.get({"client", "allocation", alloc_["ID"].text(), "checks"});
-        if (!checks || Doc(*checks).map().empty()) {
+        const Value checks = api_.get_for_display({"client", "allocation", alloc_["ID"].text(), "checks"});
+        if (Doc(checks).map().empty()) {
             return;
         }
         std::vector<Row> rows{{"Service", "Task", "Name", "Mode", "Status"}};
-        for (const auto& [name, value] : Doc(*checks).map()) {
+        for (const auto& [name, value] : Doc(checks).map()) {
             const Doc check(value);
             const std::string task = check["Task"].text();
             rows.push_back(
@@ -250,7 +250,7 @@ private:
         // Use is only known while the node answers; without it the plain limits are shown. What has
         // ended may be forgotten there, and nobody misses its use.
         Value stats;
-        auto answer = api_.get({"client", "allocation", alloc_["ID"].text(), "stats"});
+        auto answer = api_.probe({"client", "allocation", alloc_["ID"].text(), "stats"});
         if (answer) {
             stats = std::move(*answer);
         } else if (alloc_["ClientStatus"].text() == "running") {

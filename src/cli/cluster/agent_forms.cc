@@ -54,7 +54,7 @@ Result<int> show_cluster_summary(Context& context) {
     NL_TRY_OR(const Value members, api->get({"agent", "members"}), "Error querying servers");
     // Without a leader, the list of servers is still shown, because it explains the failure.
     const auto nodes = api->get({"nodes"}, {{"own_version", "true"}});
-    const Value leader = nodes ? api->get({"status", "leader"}).value_or(Value()) : Value();
+    const Value leader = nodes ? api->get_for_display({"status", "leader"}) : Value();
     const Value::List servers = summarize_servers(members, Doc(leader).text());
     const Value::List clients = summarize_nodes(nodes ? Doc(*nodes) : Doc());
     if (context.wants_object()) {

@@ -71,8 +71,8 @@ Result<int> run_deployment_status(Context& context) {
         context.ui().line(deployment_groups(context, answer));
     }
     if (Doc(answer)["IsMultiregion"].flag()) {
-        if (const auto job = api->get({"job", Doc(answer)["JobID"].text()})) {
-            show_regions(context, *api, *job);
+        if (const Value job = api->get_for_display({"job", Doc(answer)["JobID"].text()}); !job.is_null()) {
+            show_regions(context, *api, job);
         }
     }
     return link();

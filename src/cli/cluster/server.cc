@@ -48,7 +48,7 @@ Result<int> run_members(Context& context, Api& api) {
         if (leaders.contains(region)) {
             continue;
         }
-        const auto leader = api.get({"status", "leader"}, {{"region", region}});
+        const auto leader = api.probe({"status", "leader"}, {{"region", region}});
         leaders[region] = leader ? Doc(*leader).text() : "";
         if (!leader) {
             trouble += fmt::format("\n* Region \"{}\": {}", region, leader.error().message);

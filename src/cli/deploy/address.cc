@@ -48,8 +48,8 @@ PublishedEndpoint published_endpoint(Doc job) {
     return out;
 }
 
-Value publishing_of(Api& api, const std::string& host) {
-    return api.get({"services", "publishing"}, {{"name", host}}).value_or(Value());
+Result<Value> publishing_of(Api& api, const std::string& host) {
+    return api.find_if_allowed({"services", "publishing"}, {{"name", host}});
 }
 
 bool is_certified(const Context& context, Doc publishing) {
@@ -67,7 +67,7 @@ bool is_private_address(std::string_view host) {
 std::string visitor_address(Api& api, Doc instance) {
     std::string own = instance["Address"].text();
     const Value node = is_private_address(own)
-                           ? api.get({"node", instance["NodeID"].text()}).value_or(Value())
+                           ? api.get_for_display({"node", instance["NodeID"].text()})
                            : Value();
     if (Doc(node)["Attributes"]["unique.network.ip-address"].text() != own) {
         return own;
@@ -95,14 +95,14 @@ bool is_in_maintenance(Doc job) {
 }
 
 /// Returns the address of an instance of the job's current version; empty if there is none.
-std::string instance_address(
+Result<std::string> instance_address(
     const Context& context, Api& api, Doc job, const std::string& service, bool waits
 ) {
     const std::string id = job["ID"].text();
     const WallTime end = context.env().now() + (waits ? kReplacedDrainTimeout : Duration{});
     while (true) {
-        const Value allocs = api.get({"job", id, "allocations"}).value_or(Value());
-        const Value services = api.get({"job", id, "services"}).value_or(Value());
+        NL_TRY(const Value allocs, api.find_if_allowed({"job", id, "allocations"}));
+        NL_TRY(const Value services, api.find_if_allowed({"job", id, "services"}));
         std::string address;
         bool has_others = false;
         for (const Value& item : Doc(services).list()) {
@@ -130,13 +130,13 @@ std::string instance_address(
 }
 
 /// Waits for the certificate of `host` and reports the outcome. Returns true if it was issued.
-bool await_certificate(
+Result<bool> await_certificate(
     const Context& context, Api& api, const std::string& host, bool should_announce
 ) {
     const WallTime started = context.env().now();
     std::string told;
     while (true) {
-        const Value publishing = publishing_of(api, host);
+        NL_TRY(const Value publishing, publishing_of(api, host));
         const Doc name = Doc(publishing)["Names"].at(0);
         if (is_certified(context, publishing)) {
             if (should_announce && !name["Authority"].text().empty()) {
@@ -230,12 +230,13 @@ std::vector<std::string> published_hosts(Doc job) {
     return out;
 }
 
-std::string publishing_domain(Api& api) {
-    return Doc(api.get({"services", "publishing"}).value_or(Value()))["Domain"].text();
+Result<std::string> publishing_domain(Api& api) {
+    NL_TRY(const Value publishing, api.find_if_allowed({"services", "publishing"}));
+    return Doc(publishing)["Domain"].text();
 }
 
-std::vector<std::int64_t> balancer_ports(Api& api) {
-    const Value ports = api.get({"services", "published"}).value_or(Value());
+Result<std::vector<std::int64_t>> balancer_ports(Api& api) {
+    NL_TRY(const Value ports, api.find_if_allowed({"services", "published"}));
     std::vector<std::int64_t> out;
     for (const char* protocol : {"HTTP", "HTTPS"}) {
         for (const Doc port : Doc(ports)[protocol].list()) {
@@ -247,7 +248,7 @@ std::vector<std::int64_t> balancer_ports(Api& api) {
 
 bool has_certificate(const Context& context, Api& api, Doc job) {
     const std::string host = published_endpoint(job).host;
-    return !host.empty() && is_certified(context, publishing_of(api, host));
+    return !host.empty() && is_certified(context, for_display(publishing_of(api, host)));
 }
 
 Result<void> print_deployed_address(
@@ -257,11 +258,15 @@ Result<void> print_deployed_address(
     if (place.service.empty()) {
         return {};
     }
-    std::string address = instance_address(context, api, job, place.service, waits);
+    NL_TRY(std::string address, instance_address(context, api, job, place.service, waits));
     const std::string until_then = address.empty() ? "" : " Until then: " + address;
-    const Value ports = api.get({"services", "published"}).value_or(Value());
+    NL_TRY(const Value ports, api.find_if_allowed({"services", "published"}));
     const Value::List& http = Doc(ports)["HTTP"].list();
     const Value::List& https = Doc(ports)["HTTPS"].list();
+    bool is_secure = !https.empty() && had_certificate;
+    if (waits && !https.empty() && !place.host.empty()) {
+        NL_TRY(is_secure, await_certificate(context, api, place.host, !had_certificate));
+    }
     std::string published;
     if (http.empty() && https.empty()) {
         print_progress(
@@ -280,18 +285,17 @@ Result<void> print_deployed_address(
                 until_then
             )
         );
-    } else if (!https.empty() &&
-               (waits ? await_certificate(context, api, place.host, !had_certificate)
-                      : had_certificate)) {
+    } else if (is_secure) {
         published = published_address(place, true, https);
         for (const std::string& host : published_hosts(job)) {
             if (waits && host != place.host && !host.contains('*')) {
-                await_certificate(
+                NL_TRY_VOID(await_certificate(
                     context,
                     api,
                     host,
-                    !had_certificate || !is_certified(context, publishing_of(api, host))
-                );
+                    !had_certificate ||
+                        !is_certified(context, for_display(publishing_of(api, host)))
+                ));
             }
         }
     } else if (!http.empty()) {

@@ -15,9 +15,9 @@ std::vector<std::string> published_hosts(Doc job);
 
 /// Returns the domain under which jobs without their own host name are published; empty if none is
 /// configured.
-std::string publishing_domain(Api& api);
+Result<std::string> publishing_domain(Api& api);
 /// Returns the HTTP and HTTPS ports of the nodes' load balancers.
-std::vector<std::int64_t> balancer_ports(Api& api);
+Result<std::vector<std::int64_t>> balancer_ports(Api& api);
 /// Returns true if the job's first published host name already has a certificate.
 bool has_certificate(const Context& context, Api& api, Doc job);
 

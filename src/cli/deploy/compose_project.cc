@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/strings.h"
+#include "cli/deploy/deploy_output.h"
 #include "cli/deploy/edited_job_file.h"
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/project_files.h"
@@ -30,8 +31,8 @@ std::string checksum_of_text(std::string_view text) {
 }
 
 /// A token that may not read variables gets none.
-ProjectInputs read_stored_inputs(Api& api, const std::string& job) {
-    StringMap items = read_job_secrets(api, job + kInputsVariable).value_or(StringMap());
+Result<ProjectInputs> read_stored_inputs(Api& api, const std::string& job) {
+    NL_TRY(StringMap items, or_empty_if_rejected(read_job_secrets(api, job + kInputsVariable)));
     ProjectInputs out{
         .accepted_settings = items.contains("settings") ? items.at("settings") : "",
         .is_stored = !items.empty()
@@ -150,9 +151,11 @@ Result<std::string> find_mounted_checkout(
     // The job file need not be committed.
     const bool is_recorded =
         !options.mounted_checkout.empty() || !options.directory_checksum.empty();
-    const auto submitted = is_recorded || mounts.empty()
-                               ? std::nullopt
-                               : detect::read_generation_record(registered_source(api, registered));
+    NL_TRY(
+        const std::string source,
+        is_recorded || mounts.empty() ? std::string() : registered_source(api, registered)
+    );
+    const auto submitted = detect::read_generation_record(source);
     const detect::DeployOptions& earlier = submitted ? submitted->options : options;
     std::string checkout = earlier.mounted_checkout;
     for (const ConfiguredMount& mount : mounts) {
@@ -204,7 +207,7 @@ void follow_registered_job(Doc registered, detect::DeployOptions& options) {
 }
 
 /// Converting without such an input would silently change the job.
-std::string find_missing_input(
+Result<std::string> find_missing_input(
     Api& api,
     const std::string& directory,
     const std::string& earlier,
@@ -232,7 +235,7 @@ std::string find_missing_input(
         (has_failed || !project.unset.empty())) {
         return ".env";
     }
-    const StringMap stored = read_job_secrets(api, project.job).value_or(StringMap());
+    NL_TRY(const StringMap stored, or_empty_if_rejected(read_job_secrets(api, project.job)));
     const auto name = std::ranges::find_if(project.unset, [&](const std::string& one) {
         // If a default gives the stored value, the variable was not set then either.
         const auto& secrets = project.result.secrets;
@@ -324,15 +327,16 @@ Result<void> convert_compose_project(
             name.empty() && run_conversion(context, directory, "", options, project);
         project.job = is_named ? project.result.name : options.name;
     }
-    auto registered = api.get({"job", project.job});
-    if (!registered && registered.error().code != ErrorCode::NotFound && !context.on("output")) {
-        return failure_of(registered.error(), "cannot read the job " + project.job);
-    }
-    project.registered = std::move(registered).value_or(Value());
+    NL_TRY_OR(
+        project.registered,
+        unless_printing(context, api.find({"job", project.job})),
+        "cannot read the job {}",
+        project.job
+    );
     const bool is_deployed = !project.registered.is_null();
     // A preview never gets the main job's secrets.
     if (is_deployed && !context.flags().given("preview")) {
-        project.stored = read_stored_inputs(api, project.job);
+        NL_TRY(project.stored, read_stored_inputs(api, project.job));
     }
     follow_registered_job(project.registered, options);
     NL_TRY(
@@ -363,8 +367,10 @@ Result<void> convert_compose_project(
             obstacle.substr(0, obstacle.rfind(';')) + ", so an update restarts all of them"
         );
     }
-    project.missing_input =
-        find_missing_input(api, directory, earlier, options, project, !converted);
+    NL_TRY(
+        project.missing_input,
+        find_missing_input(api, directory, earlier, options, project, !converted)
+    );
     if (!project.missing_input.empty()) {
         return failure(
             "the last deployment used {}, which is missing here, and this token finds no stored "

@@ -67,11 +67,7 @@ public:
                 kDatabaseNameMax
             );
         }
-        auto stored = api_.get({"job", id_});
-        if (!stored && stored.error().code != ErrorCode::NotFound) {
-            return failure_of(stored.error(), "cannot read the job " + id_);
-        }
-        before_ = std::move(stored).value_or(Value());
+        NL_TRY_OR(before_, api_.find({"job", id_}), "cannot read the job {}", id_);
         if (!before_.is_null() && Doc(before_)["Meta"]["database_of"].text() != owner_) {
             return failure(
                 "job {} already exists and is not the database of {}: choose another -name",
@@ -79,23 +75,21 @@ public:
                 owner_
             );
         }
+        NL_TRY(const bool has_data, finds_data());
         // A token that may only submit jobs can deploy once the database exists.
-        if (auto stocked = store_password();
+        if (auto stocked = store_password(has_data);
             !stocked &&
             (before_.is_null() || stocked.error().code != ErrorCode::PermissionDenied)) {
             return stocked;
         }
         NL_TRY(Value job, load_job(directory, name));
-        const bool adopts_data = before_.is_null() && has_data();
+        const bool adopts_data = before_.is_null() && has_data;
         NL_TRY_VOID(run(std::move(job)));
         if (adopts_data && kind_.name == "postgres") {
             NL_TRY_VOID(apply_password());
         }
         NL_TRY_VOID(check_address());
-        if (!is_preview()) {
-            schedule_backups();
-        }
-        return {};
+        return is_preview() ? Result<void>() : schedule_backups();
     }
 
 private:
@@ -104,20 +98,20 @@ private:
         return application_["TaskGroups"].at(0)["Networks"].at(0)["Mode"].text() == "bridge";
     }
 
-    bool has_data() {
-        const Value volumes = api_.get({"volumes"}, {{"type", "host"}}).value_or(Value());
+    Result<bool> finds_data() {
+        NL_TRY(const Value volumes, api_.find_if_allowed({"volumes"}, {{"type", "host"}}));
         return !before_.is_null() || std::ranges::any_of(Doc(volumes).list(), [&](Doc volume) {
             return volume["Name"].text() == id_ + "_data";
         });
     }
 
     /// Each job can read only its own variable, so there are two copies. Either restores the other.
-    Result<void> store_password() {
+    Result<void> store_password(bool has_data) {
         NL_TRY(StringMap own, read_job_secrets(api_, id_));
         NL_TRY(StringMap shared, read_job_secrets(api_, owner_));
         const std::string known =
             detect::first_nonempty({own["password"], shared[url_.password_item]});
-        if (known.empty() && has_data()) {
+        if (known.empty() && has_data) {
             return failure(
                 "the database {0} has data, but its password was deleted. {1} with: "
                 "nomad-lite var set nomad/jobs/{0} password=...",
@@ -215,8 +209,9 @@ private:
         if (is_preview()) {
             fields["TTL"] = application_["TTL"].value();
         }
-        const Value deployment = api_.get({"job", id_, "deployment"}).value_or(Value());
-        if (Doc(deployment)["Status"].text() == "failed" && !has_healthy_instance()) {
+        NL_TRY(const Value deployment, api_.find_if_allowed({"job", id_, "deployment"}));
+        NL_TRY(const bool is_healthy, has_healthy_instance());
+        if (Doc(deployment)["Status"].text() == "failed" && !is_healthy) {
             // Only a new version gets a new deployment.
             NL_TRY_VOID(api_.remove({"job", id_}));
         }
@@ -231,8 +226,7 @@ private:
         }
         NL_TRY(const Value stored, api_.get({"job", id_}));
         const std::int64_t version = Doc(stored)["Version"].integer();
-        if (!before_.is_null() && Doc(before_)["Version"].integer() == version &&
-            has_healthy_instance()) {
+        if (!before_.is_null() && Doc(before_)["Version"].integer() == version && is_healthy) {
             return {};
         }
         return follow_version(context_, api_, file_, {id_, version, Doc(reply)["EvalID"].text()});
@@ -240,7 +234,8 @@ private:
 
     /// Existing data, such as that from another cluster's backup, may have another password.
     Result<void> apply_password() {
-        if (read_job_secrets(api_, owner_).value_or(StringMap()).contains(url_.variable)) {
+        NL_TRY(const StringMap shared, or_empty_if_rejected(read_job_secrets(api_, owner_)));
+        if (shared.contains(url_.variable)) {
             return {};
         }
         std::vector<std::string> words = context_.general_words();
@@ -259,15 +254,15 @@ private:
         return {};
     }
 
-    bool has_healthy_instance() {
-        const Value instances = api_.get({"job", id_, "services"}).value_or(Value());
+    Result<bool> has_healthy_instance() {
+        NL_TRY(const Value instances, api_.find_if_allowed({"job", id_, "services"}));
         return std::ranges::any_of(Doc(instances).list(), [](Doc one) {
             return !one["Unhealthy"].flag();
         });
     }
 
     Result<void> check_address() {
-        const Value instances = api_.get({"job", id_, "services"}).value_or(Value());
+        NL_TRY(const Value instances, api_.find_if_allowed({"job", id_, "services"}));
         const std::string address = Doc(instances).at(0)["Address"].text();
         const Doc task = application_["TaskGroups"].at(0)["Tasks"].at(0);
         if (!is_private() && (address.starts_with("127.") || address == "::1") &&
@@ -282,15 +277,15 @@ private:
         return {};
     }
 
-    void schedule_backups() {
+    Result<void> schedule_backups() {
         const std::string volume = id_ + "_data";
-        const auto response = api_.get({"volume", "backup", volume});
-        const Doc status = response ? Doc(*response) : Doc();
+        NL_TRY(const Value response, api_.find_if_allowed({"volume", "backup", volume}));
+        const Doc status(response);
         // The servers make base backups of such a volume, and schedule them once they have a store.
         const bool archives = status["Database"].text() == "postgres";
         const bool is_scheduled = !status["Schedule"].text().empty();
-        if (!before_.is_null() && (is_scheduled || !response)) {
-            return;
+        if (!before_.is_null() && (is_scheduled || status.is_null())) {
+            return {};
         }
         Value::Map plan{{"Schedule", "0 3 * * *"}, {"Keep", kDatabaseBackupsRetained}};
         if (!archives) {
@@ -310,7 +305,7 @@ private:
                     key_export_command(api_)
                 )
             );
-            return;
+            return {};
         }
         std::string why = scheduled.error().message;
         if (why.contains("no backup store")) {
@@ -320,6 +315,7 @@ private:
             );
         }
         context_.ui().warn(fmt::format("{} is not backed up: {}", id_, why));
+        return {};
     }
 
     const Context& context_;

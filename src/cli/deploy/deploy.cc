@@ -142,7 +142,7 @@ public:
         NL_TRY(const Value draft, read_job_file(placeholders));
         name_ = Doc(draft)["ID"].text();
         NL_TRY(id_, job_id());
-        NL_TRY(before_, stored_job(id_));
+        NL_TRY(before_, api_.find({"job", id_}));
         if (is_preview() && !before_.is_null() &&
             Doc(before_)["Meta"][kPreviewOf].text() != name_) {
             return failure(
@@ -151,8 +151,9 @@ public:
                 id_
             );
         }
-        if (generated_ && !before_.is_null() && has_been_healthy()) {
-            running_check_ = first_check_type(before_);
+        if (generated_ && !before_.is_null()) {
+            NL_TRY(const bool was_healthy, has_been_healthy());
+            running_check_ = was_healthy ? first_check_type(before_) : "";
         }
         if (stops_preview()) {
             return stop_preview();
@@ -174,9 +175,12 @@ public:
         print_notes(draft);
         NL_TRY_VOID(check_mounts_outlive_push(context_, directory_, planned));
         auto deployed = deploy(draft, placeholders);
+        const bool may_continue =
+            !deployed && is_temporary(deployed.error()) && may_be_registered();
         const bool is_waiting =
             !deployed && registered_ && deployed.error().code == ErrorCode::ResourceExhausted;
-        if (!deployed && !is_waiting && !is_released_ && !before_.is_null()) {
+        const bool has_failed = !deployed && !is_waiting && !is_released_ && !may_continue;
+        if (has_failed && !before_.is_null()) {
             undo_value_import(context_, api_, id_, values_);
         } else if (registered_ && project() != nullptr && !is_preview()) {
             store_project_inputs(context_, api_, *project());
@@ -184,7 +188,11 @@ public:
         if (deployed) {
             return 0;
         }
-        context_.ui().error(deployed.error().message + running_version_note());
+        context_.ui().error(
+            deployed.error().message +
+            (may_continue ? ". The deployment may still succeed. More: nomad-lite job status " + id_
+                          : running_version_note())
+        );
         return is_waiting ? 2 : 1;
     }
 
@@ -322,21 +330,16 @@ private:
     }
 
     /// Returns true if a version of the job runs, or one that was stopped had become healthy.
-    bool has_been_healthy() {
-        return running_version(api_, id_) || (!is_new_file() && has_stable_version());
+    Result<bool> has_been_healthy() {
+        NL_TRY(const auto running, running_version(api_, id_));
+        return running || is_new_file() ? running.has_value() : has_stable_version();
     }
 
-    bool has_stable_version() {
-        const Value history = api_.get({"job", id_, "versions"}).value_or(Value());
+    Result<bool> has_stable_version() {
+        NL_TRY(const Value history, api_.find_if_allowed({"job", id_, "versions"}));
         return std::ranges::any_of(Doc(history)["Versions"].list(), [](Doc version) {
             return version["Stable"].flag();
         });
-    }
-
-    /// Returns the registered job, or null if it does not exist.
-    Result<Value> stored_job(const std::string& id) {
-        auto job = api_.get({"job", id});
-        return job || job.error().code != ErrorCode::NotFound ? std::move(job) : Value();
     }
 
     Result<int> stop_preview() {
@@ -379,7 +382,7 @@ private:
             const compose::Import* converted = project() != nullptr ? &project()->result : nullptr;
             return make_images(context_, api_, directory_, id_, draft, placeholders, converted);
         }
-        NL_TRY(const Value running, before_.is_null() ? stored_job(name_) : before_);
+        NL_TRY(const Value running, before_.is_null() ? api_.find({"job", name_}) : before_);
         return running_images(running, draft, placeholders);
     }
 
@@ -388,9 +391,8 @@ private:
         if (!is_preview()) {
             return job;
         }
-        return preview_job(
-            std::move(job), id_, publishing_domain(api_), context_.flags().duration("ttl")
-        );
+        NL_TRY(const std::string domain, publishing_domain(api_));
+        return preview_job(std::move(job), id_, domain, context_.flags().duration("ttl"));
     }
 
     /// Returns the values of the compose project's env files and secrets that the job file reads.
@@ -416,9 +418,12 @@ private:
         });
         NL_TRY(StringMap items, read_local_values(directory_, secrets, file_.text));
         for (const compose::Secret& secret : secrets) {
-            if (before_.is_null() && generated_ && !secret.file.empty() &&
-                !items.contains(secret.item) &&
-                !read_job_secrets(api_, id_).value_or(StringMap()).contains(secret.item)) {
+            if (!before_.is_null() || !generated_ || secret.file.empty() ||
+                items.contains(secret.item)) {
+                continue;
+            }
+            NL_TRY(const StringMap stored, or_empty_if_rejected(read_job_secrets(api_, id_)));
+            if (!stored.contains(secret.item)) {
                 return failure(
                     "the file {} of the secret {} does not exist", secret.file, secret.item
                 );
@@ -472,8 +477,8 @@ private:
             "cannot deploy the job in {}",
             file_.name
         );
-        const bool is_current =
-            Doc(plan)["Diff"]["Type"].text() == "None" && running_version(api_, id_);
+        NL_TRY(const auto running, running_version(api_, id_));
+        const bool is_current = Doc(plan)["Diff"]["Type"].text() == "None" && running;
         return is_current ? Result<void>() : run_release_command(context_, api_, job);
     }
 
@@ -490,9 +495,13 @@ private:
         for (const Doc task : tasks_of_job(job)) {
             const std::string image = task["Config"]["image"].text();
             const bool is_uploaded = project() != nullptr && image.starts_with(api::kImageHost);
-            for (const std::string& path : resolved_.contains(image) ? resolved_.at(image).volumes
-                                           : is_uploaded ? inspect_image(api_, image).volumes
-                                                         : std::vector<std::string>()) {
+            detect::DockerfileInfo declared;
+            if (resolved_.contains(image)) {
+                declared.volumes = resolved_.at(image).volumes;
+            } else if (is_uploaded) {
+                NL_TRY(declared, inspect_image(api_, image));
+            }
+            for (const std::string& path : declared.volumes) {
                 if (!mounts_path({task}, path)) {
                     volumes.push_back(service_of_task(task["Name"].text()) + ":" + path);
                 }
@@ -551,9 +560,8 @@ private:
         if (generated_ && is_built &&
             generated_->application.kind == detect::Application::Kind::Container &&
             images.contains("image")) {
-            NL_TRY_VOID(
-                adopt_image_settings(context_, inspect_image(api_, images.at("image")), *generated_)
-            );
+            NL_TRY(const detect::DockerfileInfo declared, inspect_image(api_, images.at("image")));
+            NL_TRY_VOID(adopt_image_settings(context_, declared, *generated_));
             file_ = generated_->file;
         }
         if (running_check_ == "tcp" && is_health_assumed()) {
@@ -634,7 +642,7 @@ private:
         NL_TRY(Value stored, register_job(request));
         const bool is_same =
             !before_.is_null() && Doc(before_)["Version"].integer() == registered_->version;
-        const std::string status = is_same ? status_of_version() : "";
+        NL_TRY(const std::string status, is_same ? status_of_version() : std::string());
         if (status == "failed") {
             NL_TRY(stored, try_again(request));
         } else if (is_same) {
@@ -646,6 +654,11 @@ private:
             return tell_launches(request, stored);
         }
         const bool waits = !context_.on("detach");
+        bool is_settled = status == "successful";
+        if (waits && is_same && status.empty()) {
+            NL_TRY(const auto running, running_version(api_, id_));
+            is_settled = running.has_value();
+        }
         if (!waits) {
             print_progress(
                 context_,
@@ -655,8 +668,7 @@ private:
                     registered_->version
                 )
             );
-        } else if (status != "successful" &&
-                   !(is_same && status.empty() && running_version(api_, id_))) {
+        } else if (!is_settled) {
             NL_TRY_VOID(follow_version(context_, api_, file_, *registered_));
             is_released_ = true;
             NL_TRY_VOID(follow_last_steps(context_, api_, file_, *registered_));
@@ -692,6 +704,7 @@ private:
 
     /// Registers the job and returns it as stored.
     Result<Value> register_job(const Value& request) {
+        has_sent_job_ = true;
         NL_TRY_OR(
             const Value reply,
             api_.put({"jobs"}, {}, request),
@@ -706,9 +719,21 @@ private:
         return stored;
     }
 
+    /// A registration may have been applied although its response was an error. The new version
+    /// then needs its values.
+    bool may_be_registered() {
+        if (!has_sent_job_ || registered_) {
+            return has_sent_job_;
+        }
+        const auto stored = api_.find({"job", id_});
+        return stored ? Doc(*stored)["JobModifyIndex"].integer() !=
+                            Doc(before_)["JobModifyIndex"].integer()
+                      : is_temporary(stored.error());
+    }
+
     /// Returns the deployment status of the registered version; empty if it has no deployment.
-    std::string status_of_version() {
-        const Value deployment = api_.get({"job", id_, "deployment"}).value_or(Value());
+    Result<std::string> status_of_version() {
+        NL_TRY(const Value deployment, api_.find_if_allowed({"job", id_, "deployment"}));
         return Doc(deployment)["JobVersion"].integer() == registered_->version
                    ? Doc(deployment)["Status"].text()
                    : "";
@@ -718,7 +743,9 @@ private:
     /// new version gets a new deployment, so the job is stopped first to force one.
     Result<Value> try_again(const Value& request) {
         // The healthy services of a project that has never worked as a whole may be restarted.
-        if (running_version(api_, id_) && (project() == nullptr || has_stable_version())) {
+        NL_TRY(const auto running, running_version(api_, id_));
+        NL_TRY(const bool was_stable, has_stable_version());
+        if (running && (project() == nullptr || was_stable)) {
             return failure(
                 "nothing has changed since version {}, which failed. More: nomad-lite explain {}",
                 registered_->version,
@@ -746,7 +773,7 @@ private:
         for (const Value& one : periodic["Specs"].list()) {
             schedules.push_back(Doc(one).text());
         }
-        const Value plan = api_.put({"job", id_, "plan"}, {}, request).value_or(Value());
+        const Value plan = for_display(api_.put({"job", id_, "plan"}, {}, request));
         const WallTime next = read_time(Doc(plan)["NextPeriodicLaunch"]);
         const CivilTime clock = to_civil(next);
         print_progress(
@@ -777,9 +804,9 @@ private:
         }
         const std::int64_t version = before["Version"].integer();
         const bool is_replaced = registered_ && registered_->version != version;
-        const auto running = running_version(
+        const auto running = for_display(running_version(
             api_, id_, is_replaced ? std::optional(registered_->version) : std::nullopt
-        );
+        ));
         if (running || (!registered_ && launches_child_jobs(before_))) {
             // A revert gives the same instances a later version number.
             return fmt::format(
@@ -787,7 +814,7 @@ private:
                 running ? std::min(running->version, version) : version
             );
         }
-        const Value now = stored_job(id_).value_or(Value());
+        const Value now = api_.get_for_display({"job", id_});
         const bool went_back = is_replaced && Doc(now)["Version"].integer() > registered_->version;
         return went_back ? ". Reverting to the last healthy version." : "";
     }
@@ -810,6 +837,7 @@ private:
     Value before_;
     /// The type of the check of the running version, if the job file was generated again.
     std::string running_check_;
+    bool has_sent_job_{false};
     std::optional<DeployedVersion> registered_;
     /// The registered version's services are healthy, so it stays even if a last step fails.
     bool is_released_{false};

@@ -31,4 +31,13 @@ struct JobFile {
     std::string location_of(std::string_view key, std::string_view with = "") const;
 };
 
+/// With -output, the job file can be printed without a cluster or a token, and then has none of the
+/// cluster's settings. A server's own failure remains an error.
+template <class T>
+Result<T> unless_printing(const Context& context, Result<T> read) {
+    const bool is_dispensable =
+        !read && context.on("output") && read.error().code != ErrorCode::Aborted;
+    return is_dispensable ? Result<T>(T{}) : std::move(read);
+}
+
 }  // namespace nl::cli

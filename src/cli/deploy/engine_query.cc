@@ -9,7 +9,7 @@ namespace nl::cli {
 
 Result<Value> ask_engines(Api& api, const std::string& job, Value::Map query) {
     query["Job"] = job;
-    auto answers = api.put({"engines", "query"}, {}, std::move(query));
+    auto answers = api.read_with_body({"engines", "query"}, std::move(query));
     if (!answers && answers.error().code != ErrorCode::NotFound) {
         return failure_of(answers.error(), "cannot ask the nodes about their images and data");
     }

@@ -25,9 +25,9 @@ constexpr Duration kNetworkAwaitedFor = seconds(10);
 constexpr Duration kNetworkPoll = milliseconds(250);
 
 /// The job file keeps this answer, so a network that is still starting is worth a short wait.
-bool has_private_network(const Context& context, Api& api) {
+Result<bool> has_private_network(const Context& context, Api& api) {
     for (Duration waited;; waited = waited + kNetworkPoll) {
-        const Value network = api.get({"network"}).value_or(Value());
+        NL_TRY(const Value network, api.find_if_allowed({"network"}));
         if (!Doc(network)["Enabled"].flag() || Doc(network)["Ready"].flag()) {
             return Doc(network)["Ready"].flag();
         }
@@ -190,7 +190,7 @@ Result<void> import_compose_project(
     const Context& context, Api& api, const std::string& directory, GeneratedProject& out
 ) {
     if (out.options.balancer_ports.empty()) {
-        out.options.balancer_ports = balancer_ports(api);
+        NL_TRY(out.options.balancer_ports, unless_printing(context, balancer_ports(api)));
     }
     ComposeProject& project = out.imported.emplace();
     auto converted = convert_compose_project(
@@ -215,8 +215,8 @@ Result<void> plan_project(
     if (out.application.kind == detect::Application::Kind::Compose) {
         if (context.on("spread") && !context.on("output")) {
             NL_TRY_VOID_OR(api.get({"status", "leader"}), "cannot reach the cluster");
-            if (const Value network = api.get({"network"}).value_or(Value());
-                !Doc(network)["Enabled"].flag()) {
+            NL_TRY(const Value network, api.find_if_allowed({"network"}));
+            if (!Doc(network)["Enabled"].flag()) {
                 return failure(
                     "-spread requires the private network; run `nomad-lite network enable`"
                 );
@@ -302,10 +302,12 @@ Result<GeneratedProject> generate_project(
         // The cluster's settings are read only once, so fail now rather than omit them.
         NL_TRY_VOID_OR(api.get({"status", "leader"}), "cannot reach the cluster");
     }
-    options.domain = publishing_domain(api);
-    options.has_private_network = has_private_network(context, api);
+    NL_TRY(options.domain, unless_printing(context, publishing_domain(api)));
+    NL_TRY(
+        options.has_private_network, unless_printing(context, has_private_network(context, api))
+    );
     NL_TRY_VOID(plan_project(context, api, directory, out));
-    out.comment = project_comment(context, api, directory, options.name);
+    NL_TRY(out.comment, project_comment(context, api, directory, options.name));
     out.path =
         path.empty() ? fmt::format("{}/{}{}", directory, options.name, kJobFileSuffix) : path;
     out.file.name = std::filesystem::path(out.path).filename();

@@ -174,7 +174,7 @@ Result<void> check_architecture(
 ) {
     constexpr std::size_t kNodesCheckedMax = 50;
     const std::string driver = use.task["Driver"].text();
-    const Value nodes = has.empty() ? Value() : api.get({"nodes"}).value_or(Value());
+    NL_TRY(const Value nodes, has.empty() ? Value() : api.find_if_allowed({"nodes"}));
     std::set<std::string> others;
     std::size_t count = 0;
     for (const Value& stub : Doc(nodes).list()) {
@@ -182,8 +182,8 @@ Result<void> check_architecture(
             !Doc(stub)["Drivers"][driver]["Healthy"].flag()) {
             continue;
         }
-        const auto node = api.get({"node", Doc(stub)["ID"].text()});
-        const std::string architecture = node ? Doc(*node)["Attributes"]["cpu.arch"].text() : "";
+        NL_TRY(const Value node, api.find_if_allowed({"node", Doc(stub)["ID"].text()}));
+        const std::string architecture = Doc(node)["Attributes"]["cpu.arch"].text();
         if (architecture.empty() || std::ranges::count(has, architecture) > 0 ||
             ++count > kNodesCheckedMax) {
             return {};
@@ -214,7 +214,11 @@ agent::ImageClient image_client(Api& api) {
         }
         NL_TRY(
             HttpReply reply,
-            api.exchange(request.method, request.path, std::move(query), std::move(request.body))
+            request.method == "GET"
+                ? api.read("GET", request.path, query, {})
+                : api.exchange(
+                      request.method, request.path, std::move(query), std::move(request.body)
+                  )
         );
         return api::Response{reply.status, {}, std::move(reply.body)};
     };
@@ -341,8 +345,8 @@ Result<void> extract_image(
     return {};
 }
 
-detect::DockerfileInfo inspect_image(Api& api, const std::string& image) {
-    const Value config = read_image_config(api, image).value_or(Value());
+Result<detect::DockerfileInfo> inspect_image(Api& api, const std::string& image) {
+    NL_TRY(const Value config, or_empty_if_rejected(read_image_config(api, image)));
     detect::DockerfileInfo out;
     for (const auto& [name, unused] : Doc(config)["config"]["ExposedPorts"].map()) {
         // Of several ports, the lowest is usually the one for plain HTTP.

@@ -43,8 +43,8 @@ Result<void> extract_image(
     const std::string& base,
     const std::string& name
 );
-/// Returns the port and the volumes of an uploaded image; neither if it cannot be read.
-detect::DockerfileInfo inspect_image(Api& api, const std::string& image);
+/// Returns the port and the volumes of an uploaded image; neither if it has no such settings.
+Result<detect::DockerfileInfo> inspect_image(Api& api, const std::string& image);
 
 /// Builds the images, uploads them as `name` and returns the variables' values. `job` must have
 /// been parsed with `placeholders`. `project` is null unless the compose project is converted.

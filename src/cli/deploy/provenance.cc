@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/strings.h"
 #include "cli/deploy/address.h"
+#include "cli/deploy/deploy_output.h"
 #include "cli/job/job_commit.h"
 #include "drivers/processes/run_program.h"
 #include "expr/capture_adapter.h"
@@ -19,8 +20,9 @@ std::string project_id_in(std::string_view text) {
     return expr::first_capture(text, "^# Project ([0-9a-f]{8})");
 }
 
-std::string registered_project_id(Api& api, Doc job) {
-    return project_id_in(registered_source(api, job));
+Result<std::string> registered_project_id(Api& api, Doc job) {
+    NL_TRY(const std::string source, registered_source(api, job));
+    return project_id_in(source);
 }
 
 bool publishes_any_host(Doc job, const std::vector<std::string>& hosts) {
@@ -60,16 +62,18 @@ std::string contested_host(Doc service, Doc instance) {
 
 }  // namespace
 
-std::string registered_source(Api& api, Doc job) {
+Result<std::string> registered_source(Api& api, Doc job) {
     // Versions from scaling or stopping may have no source.
     constexpr std::int64_t kVersionsSearched = 6;
     const std::int64_t newest = job.is_null() ? -1 : job["Version"].integer();
     for (std::int64_t version = newest; version >= 0 && newest - version < kVersionsSearched;
          --version) {
-        if (const auto found = api.get(
-                {"job", job["ID"].text(), "submission"}, {{"version", std::to_string(version)}}
-            )) {
-            return Doc(*found)["Source"].text();
+        const Query query{{"version", std::to_string(version)}};
+        NL_TRY(
+            const Value found, api.find_if_allowed({"job", job["ID"].text(), "submission"}, query)
+        );
+        if (!found.is_null()) {
+            return Doc(found)["Source"].text();
         }
     }
     return "";
@@ -91,16 +95,17 @@ bool is_git_push(const Context& context) {
            context.env().variable("NOMAD_LITE_COMMIT").has_value();
 }
 
-std::string project_comment(
+Result<std::string> project_comment(
     const Context& context, Api& api, const std::string& directory, const std::string& job
 ) {
     if (is_git_push(context)) {
         return "";
     }
-    const Value registered = api.get({"job", job}).value_or(Value());
-    std::string id = publishes_any_host(registered, context.flags().list("host"))
-                         ? registered_project_id(api, registered)
-                         : "";
+    NL_TRY(const Value registered, unless_printing(context, api.find_if_allowed({"job", job})));
+    std::string id;
+    if (publishes_any_host(registered, context.flags().list("host"))) {
+        NL_TRY(id, registered_project_id(api, registered));
+    }
     if (id.empty()) {
         // The owner and name are the same over SSH and HTTPS, and include no credentials.
         const std::string remote = expr::first_capture(
@@ -129,7 +134,7 @@ Result<void> check_same_project(
         return {};
     }
     const std::string own = project_id_in(text);
-    const std::string other = own.empty() ? "" : registered_project_id(api, registered);
+    NL_TRY(const std::string other, own.empty() ? own : registered_project_id(api, registered));
     if (other.empty() ? !is_new_file || resembles_job(registered, job) : own == other) {
         return {};
     }
@@ -149,7 +154,7 @@ Result<void> check_hosts_are_free(Api& api, Doc job) {
     }
     const std::string space =
         api.settings().namespace_.empty() ? "default" : api.settings().namespace_;
-    const Value all = api.get({"services", "instances"}, {{"namespace", "*"}}).value_or(Value());
+    NL_TRY(const Value all, api.find_if_allowed({"services", "instances"}, {{"namespace", "*"}}));
     // The oldest registration has the name, so a later claim does not lock out its owner.
     std::vector<Doc> instances(Doc(all).list().begin(), Doc(all).list().end());
     std::ranges::sort(instances, {}, [](Doc one) { return one["CreateIndex"].integer(); });
@@ -185,7 +190,7 @@ Result<void> check_service_names_are_free(Api& api, Doc job, Doc registered) {
     }
     const std::string id = job["ID"].text();
     for (const std::string& name : added) {
-        const Value instances = api.get({"service", name}).value_or(Value());
+        NL_TRY(const Value instances, api.find_if_allowed({"service", name}));
         for (const Doc instance : Doc(instances).list()) {
             // Within the job "shop", the name "api" means the service "shop-api".
             const std::string other = instance["JobID"].text();

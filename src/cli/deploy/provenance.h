@@ -16,7 +16,7 @@ bool is_git_push(const Context& context);
 
 /// Returns the last line for a new job file, which identifies the project by its git remote or its
 /// path. For a job that the user chose to update, it repeats that job's line.
-std::string project_comment(
+Result<std::string> project_comment(
     const Context& context, Api& api, const std::string& directory, const std::string& job
 );
 /// Fails if the `registered` job belongs to another project than `job`, which was parsed from
@@ -40,6 +40,6 @@ void label_with_commit(
 /// Returns the tasks of all groups.
 std::vector<Doc> tasks_of_job(Doc job);
 /// Returns the job file from which the registered `job` was submitted; empty if it is not known.
-std::string registered_source(Api& api, Doc job);
+Result<std::string> registered_source(Api& api, Doc job);
 
 }  // namespace nl::cli

@@ -108,7 +108,7 @@ public:
 
     Result<void> follow_last_steps() {
         while (true) {
-            const auto steps = open_steps();
+            NL_TRY(const auto steps, open_steps());
             if (!steps) {
                 return {};
             }
@@ -155,14 +155,14 @@ public:
 private:
     /// Returns the names of the version's workflow steps that have not ended, or nothing if the job
     /// is not a workflow.
-    std::optional<std::string> open_steps() {
+    Result<std::optional<std::string>> open_steps() {
         const Query query{{"version", std::to_string(deployed_.version)}};
-        const auto run = api_.get({"job", deployed_.job, "run"}, query);
-        if (!run) {
+        NL_TRY(const Value run, api_.find_if_allowed({"job", deployed_.job, "run"}, query));
+        if (run.is_null()) {
             return std::nullopt;
         }
         std::vector<std::string> names;
-        for (const Doc step : Doc(*run)["Steps"].list()) {
+        for (const Doc step : Doc(run)["Steps"].list()) {
             const std::string state = step["State"].text();
             if (state == "waiting" || state == "running" || state == "retrying") {
                 names.push_back(step["Name"].text());
@@ -321,7 +321,7 @@ private:
     }
 
     std::unexpected<Error> no_place(const std::string& why) const {
-        const auto running = running_version(api_, deployed_.job, deployed_.version);
+        const auto running = for_display(running_version(api_, deployed_.job, deployed_.version));
         const bool has_canaries =
             std::ranges::any_of(Doc(deployment_)["TaskGroups"].map(), [](const auto& group) {
                 return Doc(group.second)["DesiredCanaries"].integer() > 0;
@@ -348,7 +348,12 @@ private:
     /// Fails the deployment, so that the servers revert immediately instead of at the deadline.
     std::unexpected<Error> give_up(const std::string& problem) {
         if (Doc(deployment_)["Status"].text() == "running") {
-            static_cast<void>(api_.put({"deployment", "fail", Doc(deployment_)["ID"].text()}));
+            const auto failed = api_.put({"deployment", "fail", Doc(deployment_)["ID"].text()});
+            if (!failed && is_temporary(failed.error())) {
+                context_.ui().warn(
+                    "The deployment may continue until its deadline: " + failed.error().message
+                );
+            }
         }
         return fail(lacks_page_ ? ErrorCode::Unimplemented : ErrorCode::Internal, "{}", problem);
     }
@@ -442,7 +447,7 @@ private:
 
     std::string problem_of_checks(Doc alloc, bool is_lost) {
         const std::string id = alloc["ID"].text();
-        const Value checks = api_.get({"client", "allocation", id, "checks"}).value_or(Value());
+        const Value checks = api_.get_for_display({"client", "allocation", id, "checks"});
         const auto& all = Doc(checks).map();
         const auto failing = std::ranges::find_if(all, [](const auto& entry) {
             return Doc(entry.second)["Status"].text() == "failure";
@@ -546,10 +551,9 @@ private:
     }
 
     std::string compare_ports(Doc alloc, const std::string& task, std::int64_t wanted) {
-        const Value found =
-            api_.get(
-                    {"client", "allocation", alloc["ID"].text(), "ports"}, {{"task", task}}
-            ).value_or(Value());
+        const Value found = api_.get_for_display(
+            {"client", "allocation", alloc["ID"].text(), "ports"}, {{"task", task}}
+        );
         std::set<std::int64_t> open;
         bool is_inside_only = false;
         for (const Value& item : Doc(found).list()) {
@@ -636,10 +640,10 @@ private:
 
 }  // namespace
 
-std::optional<RunningVersion> running_version(
+Result<std::optional<RunningVersion>> running_version(
     Api& api, const std::string& job, std::optional<std::int64_t> except
 ) {
-    const Value allocs = api.get({"job", job, "allocations"}).value_or(Value());
+    NL_TRY(const Value allocs, api.get({"job", job, "allocations"}));
     std::optional<RunningVersion> out;
     for (const Value& item : Doc(allocs).list()) {
         const Doc alloc(item);
@@ -656,7 +660,7 @@ std::optional<RunningVersion> running_version(
 Result<void> check_still_running(Api& api, Doc job) {
     const std::string id = job["ID"].text();
     NL_TRY(const Value allocs, api.get({"job", id, "allocations"}));
-    const Value services = api.get({"job", id, "services"}).value_or(Value());
+    NL_TRY(const Value services, api.find_if_allowed({"job", id, "services"}));
     const auto works = [&](Doc alloc) {
         return alloc["DesiredStatus"].text() == "run" &&
                (alloc["ClientStatus"].text() == "running" ||
@@ -678,7 +682,7 @@ Result<void> check_still_running(Api& api, Doc job) {
         }
     }
     // An allocation counts as running between the crashes of its task.
-    const Value verdict = api.get({"job", id, "verdict"}).value_or(Value());
+    NL_TRY(const Value verdict, api.find_if_allowed({"job", id, "verdict"}));
     if (job["Type"].text() == "service" && Doc(verdict)["Word"].text() == "failing") {
         return failure(
             "job {0} is failing: {1}. More: nomad-lite explain {0}",

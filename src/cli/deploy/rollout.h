@@ -22,7 +22,7 @@ struct RunningVersion {
     std::int64_t version{};
     std::int64_t count{};
 };
-std::optional<RunningVersion> running_version(
+Result<std::optional<RunningVersion>> running_version(
     Api& api, const std::string& job, std::optional<std::int64_t> except = {}
 );
 
@@ -30,8 +30,9 @@ std::optional<RunningVersion> running_version(
 Result<void> check_still_running(Api& api, Doc job);
 
 /// Waits for the version to become healthy and prints the result. Errors: ResourceExhausted if it
-/// is still waiting for placement; any other error means that the deployment failed.
-/// Unimplemented: it failed because the application has no public page at the path of its check.
+/// is still waiting for placement; a temporary one if the outcome is unknown; any other if it
+/// failed. Unimplemented: it failed because the application has no public page at the path of its
+/// check.
 Result<void> follow_version(
     const Context& context, Api& api, const JobFile& file, const DeployedVersion& deployed
 );

@@ -129,15 +129,21 @@ std::set<std::string> local_volume_names(Doc group) {
 }
 
 /// Returns the node of the job's claim to one of `volumes`; empty if the token can see none.
-std::string claimed_volume_node(
+Result<std::string> claimed_volume_node(
     Api& api, const std::string& job, const std::string& group, const std::set<std::string>& volumes
 ) {
-    const Value claims =
-        api.get({"volumes", "claims"}, {{"job_id", job}, {"task_group", group}}).value_or(Value());
+    NL_TRY(
+        const Value claims,
+        api.find_if_allowed({"volumes", "claims"}, {{"job_id", job}, {"task_group", group}})
+    );
     for (const Doc claim : Doc(claims).list()) {
         if (volumes.contains(claim["VolumeName"].text())) {
-            if (const auto volume = api.get({"volume", "host", claim["VolumeID"].text()})) {
-                return Doc(*volume)["NodeID"].text();
+            NL_TRY(
+                const Value volume,
+                api.find_if_allowed({"volume", "host", claim["VolumeID"].text()})
+            );
+            if (!volume.is_null()) {
+                return Doc(volume)["NodeID"].text();
             }
         }
     }
@@ -153,7 +159,8 @@ Result<std::string> node_with_group_data(Api& api, const std::string& job, Doc g
     }
     const std::string name = group["Name"].text();
     // A claim follows a volume that was moved while the job was stopped.
-    if (std::string node = claimed_volume_node(api, job, name, volumes); !node.empty()) {
+    NL_TRY(std::string node, claimed_volume_node(api, job, name, volumes));
+    if (!node.empty()) {
         return node;
     }
     NL_TRY(const Value allocs, api.get({"job", job, "allocations"}, {{"all", "true"}}));
@@ -266,7 +273,7 @@ public:
             node_with_group_data(api_, parent["ID"].text(), source.group),
             "cannot find the node with the job's volumes"
         );
-        const std::string network = join_tasks_network(parent["ID"].text(), source);
+        NL_TRY(const std::string network, join_tasks_network(parent["ID"].text(), source));
         NL_TRY_VOID_OR(
             api_.put(
                 {"jobs"},
@@ -276,8 +283,10 @@ public:
             "failed to register the job {}",
             id_
         );
-        if (const auto stored = api_.get({"job", id_});
-            stored && Doc(*stored)["ParentID"].text().empty()) {
+        NL_TRY_OR(
+            const Value stored, api_.get({"job", id_}), "the job {} may still be running", id_
+        );
+        if (Doc(stored)["ParentID"].text().empty()) {
             return cancel(
                 "the servers are too old to run a command with the job's secrets; upgrade them"
             );
@@ -302,11 +311,11 @@ public:
 private:
     /// Tasks with network_mode "tasks" reach each other only on their allocation's network. Selects
     /// the node of a running one and returns that network's name; empty if there is none.
-    std::string join_tasks_network(const std::string& job, const GroupTask& source) {
+    Result<std::string> join_tasks_network(const std::string& job, const GroupTask& source) {
         if (source.task["Config"]["network_mode"].text() != "tasks") {
             return "";
         }
-        const Value allocs = api_.get({"job", job, "allocations"}).value_or(Value());
+        NL_TRY(const Value allocs, api_.find_if_allowed({"job", job, "allocations"}));
         for (const Doc alloc : Doc(allocs).list()) {
             const auto id = Uuid::parse(alloc["ID"].text());
             if (id && alloc["TaskGroup"].text() == source.group["Name"].text() &&
@@ -322,7 +331,11 @@ private:
 
     /// Stops the job, so that the command does not run later without the user's knowledge.
     std::unexpected<Error> cancel(const std::string& why) {
-        static_cast<void>(api_.remove({"job", id_}));
+        if (const auto stopped = api_.remove({"job", id_}); !stopped) {
+            return failure(
+                "{}, and the job {} could not be stopped: {}", why, id_, stopped.error().message
+            );
+        }
         return failure("{}. More: nomad-lite job status {}", why, id_);
     }
 
@@ -441,7 +454,7 @@ Result<void> run_release_command(const Context& context, Api& api, Doc job) {
         return {};
     }
     const std::string prefix = job["ID"].text() + "/run-release-";
-    const Value earlier = api.get({"jobs"}, {{"prefix", prefix}}).value_or(Value());
+    NL_TRY(const Value earlier, api.find_if_allowed({"jobs"}, {{"prefix", prefix}}));
     for (const Doc other : Doc(earlier).list()) {
         if (other["Status"].text() != "dead") {
             return failure(

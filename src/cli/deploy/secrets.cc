@@ -9,13 +9,8 @@ namespace nl::cli {
 namespace {
 
 Result<Value> read_variable_or_null(Api& api, const std::string& path) {
-    auto variable = api.get(variable_path(path));
-    if (!variable && variable.error().code != ErrorCode::NotFound) {
-        return fail(
-            variable.error().code, "cannot read the variable {}: {}", path, variable.error().message
-        );
-    }
-    return std::move(variable).value_or(Value());
+    NL_TRY_OR(Value variable, api.find(variable_path(path)), "cannot read the variable {}", path);
+    return variable;
 }
 
 StringMap job_variable_items(Doc variable) {

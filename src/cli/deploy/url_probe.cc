@@ -14,15 +14,17 @@ constexpr std::size_t kUrlProbeNodesMax = 50;
 constexpr std::size_t kUrlProbeAddressesMax = 4;
 constexpr std::size_t kUrlProbeBodyBytesMax = 4096;
 
-std::set<std::string> publishing_node_addresses(Api& api) {
-    const Value nodes =
-        api.get({"nodes"}, {{"per_page", std::to_string(kUrlProbeNodesMax)}}).value_or(Value());
+Result<std::set<std::string>> publishing_node_addresses(Api& api) {
+    NL_TRY(
+        const Value nodes,
+        api.find_if_allowed({"nodes"}, {{"per_page", std::to_string(kUrlProbeNodesMax)}})
+    );
     std::set<std::string> out;
     for (const Doc stub : Doc(nodes).list()) {
         if (stub["Status"].text() != "ready" || out.size() == kUrlProbeAddressesMax) {
             continue;
         }
-        const Value node = api.get({"node", stub["ID"].text()}).value_or(Value());
+        NL_TRY(const Value node, api.find_if_allowed({"node", stub["ID"].text()}));
         StringMap attributes;
         for (const auto& [name, value] : Doc(node)["Attributes"].map()) {
             attributes[name] = Doc(value).text();
@@ -70,7 +72,7 @@ UrlProbe probe_published_url(const std::string& url, const std::string& address)
 }  // namespace
 
 Result<bool> await_published_url(const Context& context, Api& api, const std::string& url) {
-    std::set<std::string> waiting = publishing_node_addresses(api);
+    NL_TRY(std::set<std::string> waiting, publishing_node_addresses(api));
     const WallTime deadline = context.env().now() + kUrlRoutedTimeout;
     std::optional<UrlProbe> success;
     std::string problem;

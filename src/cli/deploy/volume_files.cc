@@ -295,7 +295,8 @@ public:
         }
         const auto volume = read_volume_contents(api_, job_, use.volume, merge.all_paths());
         // An empty volume takes all files, and so does that of a node of an earlier release.
-        if (volume ? Doc(*volume)["Entries"].integer() <= 1 : before.empty()) {
+        if (volume ? Doc(*volume)["Entries"].integer() <= 1
+                   : before.empty() && !is_temporary(volume.error())) {
             return upload(path, *files, local);
         }
         NL_TRY_VOID(volume);
@@ -348,8 +349,10 @@ private:
             }
             const std::string volume = group["Volumes"][mount["Volume"].text()]["Source"].text();
             // Nodes of earlier releases cannot be asked, but they follow the same rule.
-            const Value found =
-                read_volume_contents(api_, job_, volume, {"file", "original"}).value_or(Value());
+            NL_TRY(
+                const Value found,
+                or_empty_if_rejected(read_volume_contents(api_, job_, volume, {"file", "original"}))
+            );
             const Doc contents = Doc(found)["Contents"];
             const std::string wanted = hex_encode(crypto::sha256(file["EmbeddedTmpl"].text()));
             const std::set<std::string> versions{

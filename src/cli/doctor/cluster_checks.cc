@@ -98,7 +98,8 @@ private:
         if (leader && !Doc(*leader).text().empty()) {
             return true;
         }
-        if (leader || leader.error().code == ErrorCode::Internal) {
+        if (leader || leader.error().code == ErrorCode::Internal ||
+            leader.error().code == ErrorCode::Aborted) {
             add_error(
                 "leader",
                 "The agent cannot reach a leader. A majority of the servers must be running and "

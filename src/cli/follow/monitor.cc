@@ -313,9 +313,9 @@ private:
         if (told_failure_ || (!unhealthy && deployment["Status"].text() == "running")) {
             return;
         }
-        const auto allocations = api_.get({"deployment", "allocations", deployment["ID"].text()});
-        if (const auto failure =
-                allocations ? first_failure(Doc(*allocations).list()) : std::nullopt) {
+        const Value allocations =
+            api_.get_for_display({"deployment", "allocations", deployment["ID"].text()});
+        if (const auto failure = first_failure(Doc(allocations).list())) {
             print_task_failure(context_, *failure);
             told_failure_ = true;
             // What stands on the terminal above is not drawn over.
@@ -366,10 +366,10 @@ private:
     /// The deployment that goes back to the last stable version; "" if none begins soon.
     std::string rollback_of(Doc deployment) {
         for (int poll = 0; poll < kRollbackPolls; ++poll) {
-            const auto latest = api_.get({"job", deployment["JobID"].text(), "deployment"});
-            if (latest && Doc(*latest)["ID"].text() != deployment["ID"].text() &&
-                Doc(*latest)["CreateIndex"].integer() > deployment["CreateIndex"].integer()) {
-                return Doc(*latest)["ID"].text();
+            const Value latest = api_.get_for_display({"job", deployment["JobID"].text(), "deployment"});
+            if (Doc(latest)["ID"].text() != deployment["ID"].text() &&
+                Doc(latest)["CreateIndex"].integer() > deployment["CreateIndex"].integer()) {
+                return Doc(latest)["ID"].text();
             }
             context_.env().sleep(kDeploymentPoll);
         }

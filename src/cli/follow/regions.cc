@@ -23,7 +23,7 @@ void show_regions(const Context& context, Api& api, Doc job) {
         rows[0] = {"Region", "Status", "Description"};
     }
     for (const std::string& region : regions) {
-        const auto response = api.get({"job", job["ID"].text(), "regions"}, {{"region", region}});
+        const auto response = api.probe({"job", job["ID"].text(), "regions"}, {{"region", region}});
         std::string status = response ? Doc(*response)["Status"].text() : "unknown";
         std::string more =
             response ? Doc(*response)["Description"].text() : response.error().message;
@@ -57,7 +57,7 @@ void use_region_of_evaluation(Api& api, Doc job, const std::string& evaluation) 
         if (!region.empty()) {
             query.emplace_back("region", region);
         }
-        if (api.get({"evaluation", evaluation}, std::move(query))) {
+        if (api.probe({"evaluation", evaluation}, std::move(query))) {
             api.use_region(region);
             return;
         }

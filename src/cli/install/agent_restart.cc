@@ -92,7 +92,7 @@ Result<void> AgentRestart::check_quorum() const {
     // Without a leader there is no quorum to lose, and a new program may be the repair.
     const auto servers = servers_by_leader(**api);
     if (!servers) {
-        if (query_quorum(**api).value_or(QuorumStatus{}).voters > 1) {
+        if (for_display(query_quorum(**api)).voters > 1) {
             context_->ui().warn("Did not check the quorum: " + servers.error().message + ".");
         }
         return {};
@@ -138,8 +138,8 @@ Result<void> AgentRestart::check_feature_level() const {
         return {};
     }
     // If the level is unknown, a program that cannot read the state fails to start, and is undone.
-    const Value status = (*api)->get({"operator", "upgrade"}).value_or(Value());
-    const std::int64_t used = Doc(status)["FeatureLevel"].integer();
+    const auto status = (*api)->probe({"operator", "upgrade"});
+    const std::int64_t used = status ? Doc(*status)["FeatureLevel"].integer() : 0;
     const std::int64_t supported = feature_level_of(machine_->at(install::kPreviousProgram));
     if (used > supported) {
         return failure(

@@ -184,7 +184,7 @@ Result<void> check_host_flags(const Context& context, const std::vector<UpgradeT
 /// Version 0.2.0 has no such route, and nothing to finalize.
 Value upgrade_status(const Context& context) {
     const auto api = context.open_api();
-    return api ? (*api)->get({"operator", "upgrade"}).value_or(Value()) : Value();
+    return api ? (*api)->get_for_display({"operator", "upgrade"}) : Value();
 }
 
 Result<void> change_machines(Context& context, bool rolls_back) {

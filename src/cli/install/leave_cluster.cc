@@ -56,7 +56,7 @@ Result<void> remove_through(const LeavingServer& self, const std::vector<std::st
         env.sleep(kContactWindow);
         for (const std::string& address : addresses) {
             const auto api = connect_to_server(self.context.env(), self.config, address);
-            if (!api || !(*api)->get({"status", "leader"})) {
+            if (!api || !(*api)->probe({"status", "leader"})) {
                 continue;
             }
             outcome = try_removal(self, **api);
@@ -106,8 +106,8 @@ Result<void> stop_removed_agent(const LeavingServer& self, const install::System
 /// fails.
 std::size_t count_known_servers(const LeavingServer& self, const std::string& address) {
     const auto api = connect_to_server(self.context.env(), self.config, address);
-    const Value peers = api ? (*api)->get({"status", "peers"}).value_or(Value()) : Value();
-    return Doc(peers).list().size();
+    const auto peers = api ? (*api)->probe({"status", "peers"}) : Value();
+    return peers ? Doc(*peers).list().size() : 0;
 }
 
 std::unexpected<Error> quorum_error(const Context& context, const Error& why) {

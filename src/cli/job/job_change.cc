@@ -84,19 +84,13 @@ Result<int> run_start(Context& context, Api& api) {
     // A job stopped before anything else was kept is started as it was.
     Value::Map again = Doc(wanted == nullptr ? versions[0] : *wanted).map();
     again.insert_or_assign("Stop", false);
-    Value submission;
-    auto source = api.get(
-        {"job", job.id, "submission"},
-        {{"version", Doc(wanted == nullptr ? versions[0] : *wanted)["Version"].text()}}
-    );
-    if (source) {
-        submission = std::move(*source);
-    }
+    const Query version{{"version", Doc(wanted == nullptr ? versions[0] : *wanted)["Version"].text()}};
+    NL_TRY(Value submission, api.find_if_allowed({"job", job.id, "submission"}, version));
     Value::Map request{{"Job", again}, {"Submission", std::move(submission)}};
     // A batch job that was interrupted goes on where it was. One that had finished runs again.
     if (Doc(versions[0])["Type"].text() == "batch") {
-        const auto items = api.get({"job", job.id, "items"}, {{"summary", "true"}});
-        const Doc last = items ? Doc(*items) : Doc();
+        NL_TRY(const Value items, api.find_if_allowed({"job", job.id, "items"}, {{"summary", "true"}}));
+        const Doc last(items);
         const std::string status = last["Status"].text();
         // A failed workflow has stopped items too: those of the steps that it did not reach.
         const bool has_stopped_items = !is_workflow(versions[0]) && last["Stopped"].integer() > 0;

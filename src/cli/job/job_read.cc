@@ -249,7 +249,7 @@ Result<int> run_deployments(Context& context, Api& api) {
 
 Result<int> run_allocs(Context& context, Api& api) {
     NL_TRY(FoundJob found, find_job(context, api, context.argument(0)));
-    choose_run(context, api, found);
+    NL_TRY_VOID(choose_run(context, api, found));
     NL_TRY_OR(
         const Value answer,
         api.get_newest_first(
@@ -260,8 +260,8 @@ Result<int> run_allocs(Context& context, Api& api) {
     if (context.wants_object()) {
         return context.print_object(answer, "[]AllocationListStub");
     }
-    const auto job = api.get({"job", found.id});
-    context.ui().line(allocation_table(context, Doc(answer).list(), job ? Doc(*job) : Doc()));
+    const Value job = api.get_for_display({"job", found.id});
+    context.ui().line(allocation_table(context, Doc(answer).list(), Doc(job)));
     return 0;
 }
 

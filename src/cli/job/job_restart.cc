@@ -684,7 +684,7 @@ Result<int> run_job_restart_restart(Context& context) {
             return *code;
         }
     }
-    choose_run(context, *api, job);
+    NL_TRY_VOID(choose_run(context, *api, job));
     if (context.on("rolling")) {
         return restart_rolling(context, *api, job.id);
     }

@@ -34,8 +34,8 @@ Value register_request(const Context& context, JobSource source) {
 /// The run that a registration began. One that changed nothing began none.
 Result<int> follow_workflow(Context& context, Api& api, const Value& job, Doc reply) {
     const std::string id = Doc(job)["ID"].text();
-    const auto run = api.get({"job", id, "run"});
-    const bool has_ended_badly = run && Doc(*run)["ExitCode"].integer() != 0;
+    NL_TRY_OR(const Value run, api.find_if_allowed({"job", id, "run"}), "Error reading the run");
+    const bool has_ended_badly = Doc(run)["ExitCode"].integer() != 0;
     if (has_ended_badly && context.on("resume") &&
         reply["JobModifyIndex"].integer() < reply["EvalCreateIndex"].integer()) {
         // The same file: what is left to do is what failed.
@@ -46,18 +46,18 @@ Result<int> follow_workflow(Context& context, Api& api, const Value& job, Doc re
         );
         return follow_run(context, api, id, Doc(again)["JobVersion"].integer());
     }
-    if (run && !Doc(*run)["ExitCode"].is_null() &&
+    if (!Doc(run)["ExitCode"].is_null() &&
         reply["JobModifyIndex"].integer() < reply["EvalCreateIndex"].integer()) {
         context.line(
             "Nothing has changed since version {}, whose run {}.\n`{} job again -all {}` runs "
             "every "
             "step again",
-            Doc(*run)["JobVersion"].integer(),
-            Doc(*run)["State"].text(),
+            Doc(run)["JobVersion"].integer(),
+            Doc(run)["State"].text(),
             context.program(),
             id
         );
-        return static_cast<int>(Doc(*run)["ExitCode"].integer());
+        return static_cast<int>(Doc(run)["ExitCode"].integer());
     }
     return follow_run(context, api, id, std::nullopt);
 }

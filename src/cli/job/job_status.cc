@@ -189,16 +189,16 @@ private:
     }
 
     Result<int> show_work() {
-        const auto summary = api_.get({"job", id(), "summary"});
-        if (summary) {
+        const Value summary = api_.get_for_display({"job", id(), "summary"});
+        if (!summary.is_null()) {
             context_.ui().section("Summary");
-            context_.ui().line(summary_table(*summary));
+            context_.ui().line(summary_table(summary));
         }
         if (is_workflow(job_)) {
-            if (const auto run = api_.get({"job", id(), "run"})) {
-                const std::string state = Doc(*run)["State"].text();
+            if (const Value run = api_.get_for_display({"job", id(), "run"}); !run.is_null()) {
+                const std::string state = Doc(run)["State"].text();
                 context_.ui().section(fmt::format("Steps ({})", state));
-                show_steps(context_, *run);
+                show_steps(context_, run);
             }
         }
         NL_TRY_OR(

@@ -12,7 +12,7 @@ namespace {
 /// A periodic or parameterized job that is stopped launches nothing more; what it launched goes on.
 void tell_running_launches(const Context& context, Api& api, const std::string& job) {
     std::vector<std::string> running;
-    for (const Value& launch : launches_of(api, job)) {
+    for (const Value& launch : for_display(launches_of(api, job))) {
         if (Doc(launch)["Status"].text() != "dead") {
             running.push_back(Doc(launch)["ID"].text());
         }

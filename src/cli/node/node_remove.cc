@@ -142,15 +142,29 @@ Result<void> warn_of_unmovable_data(const Context& context, Api& api, const std:
     return {};
 }
 
+/// Errors: the request did not get as far as the node, which therefore may be alive.
+Result<bool> is_node_unreachable(Api& api, const std::string& node) {
+    const auto stats = api.get({"client", "stats"}, {{"node_id", node}});
+    if (stats) {
+        return false;
+    }
+    const Error& error = stats.error();
+    if (error.code == ErrorCode::Unavailable || error.code == ErrorCode::PermissionDenied ||
+        error.message.contains("No cluster leader")) {
+        return failure_of(error, "cannot find out whether the node responds");
+    }
+    return true;
+}
+
 /// Returns the body of the request that starts the removal.
 Result<Value::Map> removal_request(Context& context, Api& api) {
     NL_TRY_VOID(api.put({"cluster", "revoke"}, {}, Value::Map{{"DryRun", true}}));
     NL_TRY(const MachineRemoval removal, find_machine(context, api));
     NL_TRY_VOID(check_connected_elsewhere(api, removal));
     // A lost node is listed as ready until its heartbeat expires.
-    const bool is_lost = removal.is_ready &&
-                         (!context.text("restore-to").empty() || context.on("force")) &&
-                         !api.get({"client", "stats"}, {{"node_id", removal.node_id}});
+    const bool may_be_lost =
+        removal.is_ready && (!context.text("restore-to").empty() || context.on("force"));
+    NL_TRY(const bool is_lost, may_be_lost ? is_node_unreachable(api, removal.node_id) : false);
     Value::Map body{
         {"NodeID", removal.node_id},
         {"ServerID", removal.server_id},
@@ -256,21 +270,35 @@ Result<int> run_node_remove(Context& context, Api& api) {
     if (context.on("cancel")) {
         return cancel_removal(context, api);
     }
-    const Value earlier = earlier_removal(context, api).value_or(Value());
+    NL_TRY_OR(
+        const Value earlier,
+        or_empty_if_rejected(earlier_removal(context, api)),
+        "Nothing was removed"
+    );
     if (follows_removal(context, earlier)) {
         return follow_removal(context, api, earlier);
     }
-    if (!earlier.is_null() && !find_machine(context, api)) {
-        // It has ended since the command was interrupted.
-        return follow_removal(context, api, earlier);
+    if (!earlier.is_null()) {
+        const auto machine = find_machine(context, api);
+        if (!machine && machine.error().code == ErrorCode::NotFound) {
+            // It has ended since the command was interrupted.
+            return follow_removal(context, api, earlier);
+        }
     }
     NL_TRY_OR(const Value::Map body, removal_request(context, api), "Nothing was removed");
     NL_TRY_OR(const Value plan, plan_removal(context, api, body), "Nothing was removed");
     if (!context.on("yes") && context.declined(removal_question(plan), "Nothing was removed")) {
         return 1;
     }
-    NL_TRY_OR(Value started, request_operation(api, "remove", body), "Nothing was removed");
-    return follow_removal(context, api, std::move(started));
+    auto started = request_operation(api, "remove", body);
+    if (!started) {
+        return failure_of(
+            started.error(),
+            is_temporary(started.error()) ? "The removal may have started; run this command again"
+                                          : "Nothing was removed"
+        );
+    }
+    return follow_removal(context, api, std::move(*started));
 }
 
 }  // namespace

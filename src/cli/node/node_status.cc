@@ -129,7 +129,7 @@ public:
 private:
     void show_details(const std::string& id) {
         Value stats;
-        if (auto answer = api_.get({"client", "stats"}, {{"node_id", id}})) {
+        if (auto answer = api_.probe({"client", "stats"}, {{"node_id", id}})) {
             stats = std::move(*answer);
         } else {
             context_.line("");
@@ -206,7 +206,7 @@ private:
 
     void show_csi_volumes() const {
         const Query query{{"type", "csi"}, {"node_id", node_["ID"].text()}, {"namespace", "*"}};
-        const Value volumes = api_.get({"volumes"}, query).value_or(Value());
+        const Value volumes = api_.get_for_display({"volumes"}, query);
         if (Doc(volumes).list().empty()) {
             return;
         }
@@ -345,11 +345,11 @@ private:
         double cpu = 0;
         double memory = 0;
         for (const Value& item : running_) {
-            const auto use = api_.get({"client", "allocation", Doc(item)["ID"].text(), "stats"});
-            if (!use) {
+            const Value use = api_.get_for_display({"client", "allocation", Doc(item)["ID"].text(), "stats"});
+            if (use.is_null()) {
                 return;
             }
-            const Doc resources = Doc(*use)["ResourceUsage"];
+            const Doc resources = Doc(use)["ResourceUsage"];
             const double usage = resources["MemoryStats"]["Usage"].number();
             cpu += resources["CpuStats"]["TotalTicks"].number();
             memory += usage > 0 ? usage : resources["MemoryStats"]["RSS"].number();
@@ -442,7 +442,7 @@ Result<int> list_nodes(Context& context, Api& api) {
         return 0;
     }
     if (context.on("verbose") && shows_product_version(context)) {
-        const Value all = api.get({"nodes"}, {{"own_version", "true"}}).value_or(Value());
+        const Value all = api.get_for_display({"nodes"}, {{"own_version", "true"}});
         add_product_versions(context, nodes, "ID", all, build_of_node);
     }
     NodeColumns columns;
@@ -450,13 +450,14 @@ Result<int> list_nodes(Context& context, Api& api) {
     if (context.on("allocs")) {
         for (const Value& item : nodes) {
             const std::string id = Doc(item)["ID"].text();
-            const auto allocations = api.get({"node", id, "allocations"});
-            std::int64_t running = 0;
-            if (allocations) {
-                for (const Value& alloc : Doc(*allocations).list()) {
-                    running += Doc(alloc)["ClientStatus"].text() == "running" ? 1 : 0;
-                }
-            }
+            NL_TRY_OR(
+                const Value allocations,
+                api.find_if_allowed({"node", id, "allocations"}),
+                "Error querying node allocations"
+            );
+            const auto running = std::ranges::count_if(Doc(allocations).list(), [](Doc alloc) {
+                return alloc["ClientStatus"].text() == "running";
+            });
             columns.running.emplace(id, fmt::format("{}", running));
         }
     }

@@ -162,7 +162,7 @@ Result<int> run_health(Context& context, Api& api) {
 
     Value::List servers = health["Servers"].list();
     if (shows_product_version(context)) {
-        const Value members = api.get({"agent", "members"}).value_or(Value());
+        const Value members = api.get_for_display({"agent", "members"});
         add_product_versions(context, servers, "Name", Doc(members)["Members"], build_of_server);
     }
     const std::vector<Column> columns{

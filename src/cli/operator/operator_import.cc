@@ -82,7 +82,7 @@ Result<std::unique_ptr<Api>> open_source(const Context& context) {
     }
     setting("from-token", settings.token);
     NL_TRY_OR(auto http, context.env().connect_http(connection.http), "Error initializing client");
-    return std::make_unique<Api>(std::move(http), std::move(settings));
+    return std::make_unique<Api>(std::move(http), std::move(settings), ReadRetries{&context.env()});
 }
 
 Result<std::vector<TransferItem>> read_source(const Context& context, Api& to) {

@@ -33,7 +33,11 @@ Result<int> run_store_apply(Context& context) {
         "Error reading the storage configuration file"
     );
     NL_TRY(const auto api, context.api());
-    const Value before = api->get({"operator", "store"}).value_or(Value());
+    NL_TRY_OR(
+        const Value before,
+        api->find_if_allowed({"operator", "store"}),
+        "Error updating the storage configuration"
+    );
     NL_TRY_VOID_OR(
         api->put({"operator", "store"}, {}, store), "Error updating the storage configuration"
     );

@@ -24,11 +24,11 @@ bool wanted(const Context& context, Api& api) {
     if (own == false) {
         return false;
     }
-    const auto agent = api.get({"agent", "self"});
-    if (!agent) {
+    const Value agent = api.get_for_display({"agent", "self"});
+    if (agent.is_null()) {
         return false;
     }
-    const Doc shown = Doc(*agent)["config"]["UI"]["ShowCLIHints"];
+    const Doc shown = Doc(agent)["config"]["UI"]["ShowCLIHints"];
     return shown.is_null() || shown.flag() || own == true;
 }
 

@@ -67,8 +67,8 @@ std::string in_verdict_color(const Ui& ui, Doc verdict, std::string_view text) {
 }
 
 void show_verdict(const Context& context, Api& api, std::string_view noun, const std::string& id) {
-    const auto response = api.get({noun, id, "verdict"});
-    const Doc verdict = response ? Doc(*response) : Doc();
+    const Value response = api.get_for_display({noun, id, "verdict"});
+    const Doc verdict = Doc(response);
     if (verdict["Word"].text().empty()) {
         return;
     }
@@ -90,16 +90,16 @@ void show_verdict(const Context& context, Api& api, std::string_view noun, const
 }
 
 bool print_job_problem(const Context& context, Api& api, const std::string& job) {
-    const auto response = api.get({"job", job, "verdict"});
-    if (!response || !Doc(*response)["Problem"].flag()) {
+    const Value response = api.get_for_display({"job", job, "verdict"});
+    if (!Doc(response)["Problem"].flag()) {
         return false;
     }
-    context.ui().warn("\n" + problem_lines(context, job, Doc(*response)));
+    context.ui().warn("\n" + problem_lines(context, job, Doc(response)));
     return true;
 }
 
 std::string run_result(const Context& context, Api& api, Doc run) {
-    const Value verdict = api.get({"job", run["ID"].text(), "verdict"}).value_or(Value());
+    const Value verdict = api.get_for_display({"job", run["ID"].text(), "verdict"});
     return fmt::format(
         "{}, submitted {}",
         Doc(verdict)["Word"].text_or(run["Status"].text()),
@@ -122,8 +122,8 @@ void show_with_verdicts(
     }
     Query query{{"kind", std::string(noun)}};
     query.emplace_back(shown ? "children" : "problems", "true");
-    const auto response = api.get({"verdicts"}, std::move(query));
-    const Value::List& subjects = (response ? Doc(*response) : Doc()).list();
+    const Value response = api.get_for_display({"verdicts"}, std::move(query));
+    const Value::List& subjects = Doc(response).list();
     const auto key = [](Doc one) { return std::pair(one["Namespace"].text(), one["ID"].text()); };
     std::map<std::pair<std::string, std::string>, Value*> listed;
     for (Value& object : objects) {

@@ -15,6 +15,16 @@ namespace nl::cli {
 
 namespace {
 
+constexpr Duration kFirstRetryPause = milliseconds(100);
+constexpr Duration kRetryPauseMax = seconds(1);
+
+bool is_server_failure(const HttpReply& reply) {
+    // As in Nomad, these errors of the request itself also have status 500.
+    constexpr std::array kPermanent{"UUID", "No path to region", "no such file or directory"};
+    return (reply.status == 429 || (reply.status >= 500 && reply.status != 501)) &&
+           std::ranges::none_of(kPermanent, [&](const char* text) { return reply.body.contains(text); });
+}
+
 Error status_error(const HttpReply& reply) {
     std::string text = reply.body;
     while (!text.empty() && (text.back() == '\n' || text.back() == ' ')) {
@@ -31,6 +41,8 @@ Error status_error(const HttpReply& reply) {
         code = ErrorCode::InvalidArgument;
     } else if (reply.status == 501) {
         code = ErrorCode::Unimplemented;
+    } else if (is_server_failure(reply)) {
+        code = ErrorCode::Aborted;
     }
     return {code, fmt::format("Unexpected response code: {} ({})", reply.status, text)};
 }
@@ -64,8 +76,13 @@ std::string HttpReply::header(std::string_view lower_case_name) const {
     return {};
 }
 
-Api::Api(std::unique_ptr<Http> http, ApiSettings settings)
-    : http_(std::move(http)), settings_(std::move(settings)) {}
+bool is_temporary(const Error& error) {
+    return error.code == ErrorCode::Aborted || error.code == ErrorCode::Unavailable ||
+           error.code == ErrorCode::Timeout;
+}
+
+Api::Api(std::unique_ptr<Http> http, ApiSettings settings, ReadRetries retries)
+    : http_(std::move(http)), settings_(std::move(settings)), retries_(std::move(retries)) {}
 
 std::string call_target(const ApiSettings& settings, const std::string& path, Query query) {
     const auto has = [&](std::string_view name) {
@@ -222,16 +239,46 @@ Result<HttpReply> Api::exchange(
         answer.error().message += cure(answer.error());
     }
     NL_TRY(HttpReply reply, std::move(answer));
+    has_responded_ = true;
     next_token_ = reply.header("x-nomad-nexttoken");
     last_index_ =
         static_cast<std::uint64_t>(parse_integer(reply.header("x-nomad-index")).value_or(0));
     return reply;
 }
 
+Result<HttpReply> Api::read(
+    const std::string& method, const ApiPath& path, const Query& query, const std::string& body
+) {
+    const Environment* env = retries_.env;
+    if (env == nullptr) {
+        return exchange(method, path, query, body);
+    }
+    // Servers hold a request during an election, and that time counts.
+    const WallTime started = env->now();
+    bool has_reported = false;
+    for (Duration pause = kFirstRetryPause;; pause = std::min(pause * 2, kRetryPauseMax)) {
+        Result<HttpReply> reply = exchange(method, path, query, body);
+        const bool may_pass =
+            reply ? is_server_failure(*reply) : has_responded_ && is_temporary(reply.error());
+        const Duration elapsed = env->now() - started;
+        if (!may_pass || elapsed + pause > retries_.limit) {
+            return reply;
+        }
+        if (retries_.on_outage && elapsed > kReadRetriedFor && !std::exchange(has_reported, true)) {
+            retries_.on_outage(reply ? status_error(*reply) : reply.error());
+        }
+        env->sleep(pause);
+    }
+}
+
 Result<Value> Api::call(
     const std::string& method, const ApiPath& path, Query query, std::string body
 ) {
-    NL_TRY(const HttpReply reply, exchange(method, path, std::move(query), std::move(body)));
+    return decode(method, path, exchange(method, path, std::move(query), std::move(body)));
+}
+
+Result<Value> Api::decode(const std::string& method, const ApiPath& path, Result<HttpReply> sent) {
+    NL_TRY(const HttpReply reply, std::move(sent));
     if (reply.status != 200) {
         return std::unexpected(refusal(reply));
     }
@@ -252,6 +299,27 @@ Result<Value> Api::call(
 }
 
 Result<Value> Api::get(const ApiPath& path, Query query) {
+    return decode("GET", path, read("GET", path, query, {}));
+}
+
+Result<Value> Api::find(const ApiPath& path, Query query) {
+    Result<Value> found = get(path, std::move(query));
+    return found || found.error().code != ErrorCode::NotFound ? std::move(found) : Value();
+}
+
+Result<Value> Api::find_if_allowed(const ApiPath& path, Query query) {
+    return or_empty_if_rejected(get(path, std::move(query)));
+}
+
+Value Api::get_for_display(const ApiPath& path, Query query) {
+    return for_display(probe(path, std::move(query)));
+}
+
+Result<Value> Api::read_with_body(const ApiPath& path, const Value& body) {
+    return decode("PUT", path, read("PUT", path, {}, write_json(body, JsonStyle::Compact)));
+}
+
+Result<Value> Api::probe(const ApiPath& path, Query query) {
     return call("GET", path, std::move(query), {});
 }
 
@@ -293,7 +361,7 @@ Result<Value> Api::remove(const ApiPath& path, Query query, const Value& body) {
 }
 
 Result<std::string> Api::get_text(const ApiPath& path, Query query) {
-    NL_TRY(HttpReply reply, exchange("GET", path, std::move(query), {}));
+    NL_TRY(HttpReply reply, read("GET", path, query, {}));
     if (reply.status != 200) {
         return std::unexpected(refusal(reply));
     }

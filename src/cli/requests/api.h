@@ -5,10 +5,12 @@
 
 #include "base/percent_encoding.h"
 #include "base/value.h"
+#include "cli/environment.h"
 #include "cli/requests/http.h"
 #include "cli/requests/json.h"
 
 #include <cstdint>
+#include <functional>
 #include <initializer_list>
 #include <memory>
 #include <string>
@@ -53,13 +55,52 @@ Result<HttpReply> expect_ok(Result<HttpReply> reply);
 /// the object in between.
 inline constexpr int kMergeTries = 10;
 
+/// How long a read is repeated after a temporary failure.
+inline constexpr Duration kReadRetriedFor = seconds(3);
+
+/// Returns true if the error says nothing about the requested object: the connection or the server
+/// has failed. A write with such an error may or may not have been applied.
+bool is_temporary(const Error& error);
+
+/// For something that a command can do without if the servers lack it or the token may not read it.
+/// Replaces such a rejection with an empty value, and keeps a temporary error.
+template <class T>
+Result<T> or_empty_if_rejected(Result<T> result) {
+    return result || is_temporary(result.error()) ? std::move(result) : Result<T>(T{});
+}
+
+/// For something that only decorates the output. Replaces any error with an empty value.
+template <class T>
+T for_display(Result<T> result) {
+    return std::move(result).value_or(T{});
+}
+
+struct ReadRetries {
+    /// Reads are not repeated if this is null.
+    const Environment* env{};
+    Duration limit{kReadRetriedFor};
+    /// If set, it is called once for a read that has failed for longer than kReadRetriedFor.
+    std::function<void(const Error&)> on_outage{};
+};
+
 class Api {
 public:
-    Api(std::unique_ptr<Http> http, ApiSettings settings);
+    Api(std::unique_ptr<Http> http, ApiSettings settings, ReadRetries retries = {});
 
     /// An answer that is not 200 becomes an Error: `Unexpected response code: 404 (job not found)`;
-    /// its code is NotFound, PermissionDenied or Conflict for 404, 403, 409, else Internal.
+    /// its code is NotFound, PermissionDenied or Conflict for 404, 403, 409, and Aborted for a
+    /// server's own failure. Reads are repeated after a temporary failure, and writes never are.
     Result<Value> get(const ApiPath& path, Query query = {});
+    /// As `get`, but returns null for an object that does not exist.
+    Result<Value> find(const ApiPath& path, Query query = {});
+    /// As `find`, but also returns null if the token may not read it, or the servers lack the route.
+    Result<Value> find_if_allowed(const ApiPath& path, Query query = {});
+    /// Tries once, and returns null after any failure. No decision may depend on the result.
+    Value get_for_display(const ApiPath& path, Query query = {});
+    /// Tries once, for a caller to which a failure is an answer, such as that a node is unreachable.
+    Result<Value> probe(const ApiPath& path, Query query = {});
+    /// As `get`, for a PUT request that changes nothing.
+    Result<Value> read_with_body(const ApiPath& path, const Value& body);
     /// A list with what was made last first, as Nomad's own client hands it to its commands.
     Result<Value> get_newest_first(const ApiPath& path, Query query = {});
     Result<Value> put(const ApiPath& path, Query query = {}, const Value& body = {});
@@ -75,6 +116,11 @@ public:
         Query query,
         std::string body,
         Headers headers = {}
+    );
+
+    /// As `exchange`, for a request that is safe to repeat after a temporary failure.
+    Result<HttpReply> read(
+        const std::string& method, const ApiPath& path, const Query& query, const std::string& body
     );
 
     /// As `exchange`, but the body of a 200 response goes to `on_bytes`. `request` gives the
@@ -94,6 +140,8 @@ public:
     void use_region(std::string name) { settings_.region = std::move(name); }
     /// From here on, a call may take hours. For calls whose server limits the wait itself.
     void allow_long_calls() { allows_long_calls_ = true; }
+    /// Returns the previous setting.
+    ReadRetries set_read_retries(ReadRetries retries) { return std::exchange(retries_, std::move(retries)); }
 
 private:
     /// The failure that a reply other than 200 is.
@@ -102,12 +150,16 @@ private:
     std::string cure(const Error& error) const;
 
     Headers headers() const;
+    Result<Value> decode(const std::string& method, const ApiPath& path, Result<HttpReply> sent);
     Result<Value> call(
         const std::string& method, const ApiPath& path, Query query, std::string body
     );
 
     std::unique_ptr<Http> http_;
     ApiSettings settings_;
+    ReadRetries retries_;
+    /// Until then, a failed connection more likely means a wrong address than an outage.
+    bool has_responded_{false};
     std::string next_token_;
     std::uint64_t last_index_{0};
     bool allows_long_calls_{false};

@@ -77,10 +77,9 @@ std::string node_matches(const Context& context, const Value::List& nodes) {
     );
 }
 
-/// Empty if the request fails: the lookup by ID that follows reports the error.
-Value::List nodes_named(Api& api, std::string_view name) {
+Result<Value::List> nodes_named(Api& api, std::string_view name) {
     const std::string filter = "Name == " + write_json(Value(std::string(name)), JsonStyle::Compact);
-    const Value answer = api.get({"nodes"}, {{"filter", filter}}).value_or(Value());
+    NL_TRY(const Value answer, api.find_if_allowed({"nodes"}, {{"filter", filter}}));
     Value::List nodes = Doc(answer).list();
     std::erase_if(nodes, [&](const Value& node) { return Doc(node)["Name"].text() != name; });
     return nodes;
@@ -145,7 +144,7 @@ Result<FoundJob> find_job(
     if (jobs.empty()) {
         context.error("No {}job(s) with prefix or ID \"{}\" found", kind, typed);
         tell_other_namespaces(context, api, typed);
-        if (!filter.empty() && api.get({"job", typed})) {
+        if (!filter.empty() && !api.get_for_display({"job", typed}).is_null()) {
             context.error("Job \"{}\" exists, but this command does not apply to that kind of job", typed);
         }
         return printed_failure();
@@ -170,10 +169,10 @@ void tell_other_namespaces(const Context& context, Api& api, std::string_view ty
     if (!typed.empty()) {
         query.emplace_back("prefix", typed);
     }
-    const auto answer = api.get({"jobs"}, std::move(query));
+    const Value answer = api.get_for_display({"jobs"}, std::move(query));
     std::set<std::string> elsewhere;
-    if (answer) {
-        for (const Value& job : Doc(*answer).list()) {
+    if (!answer.is_null()) {
+        for (const Value& job : Doc(answer).list()) {
             elsewhere.insert(Doc(job)["Namespace"].text_or("default"));
         }
     }
@@ -192,24 +191,24 @@ void tell_other_namespaces(const Context& context, Api& api, std::string_view ty
     }
 }
 
-Value::List launches_of(Api& api, const std::string& job) {
-    const auto launches = api.get(
-        {"jobs"},
-        {{"prefix", fmt::format("{}/", job)},
-         {"filter", "ParentID == " + write_json(Value(job), JsonStyle::Compact)}}
-    );
-    return launches ? Doc(*launches).list() : Value::List{};
+Result<Value::List> launches_of(Api& api, const std::string& job) {
+    const Query query{
+        {"prefix", fmt::format("{}/", job)},
+        {"filter", "ParentID == " + write_json(Value(job), JsonStyle::Compact)}
+    };
+    NL_TRY(const Value launches, api.find_if_allowed({"jobs"}, query));
+    return Doc(launches).list();
 }
 
-void choose_run(const Context& context, Api& api, FoundJob& job) {
+Result<void> choose_run(const Context& context, Api& api, FoundJob& job) {
     const Doc stub(job.stub);
     if (!stub["Periodic"].flag() && !stub["ParameterizedJob"].flag()) {
-        return;
+        return {};
     }
-    const Value::List runs = launches_of(api, job.id);
+    NL_TRY(const Value::List runs, launches_of(api, job.id));
     if (runs.empty()) {
         context.ui().warn(fmt::format("Job {} has not run yet", job.id));
-        return;
+        return {};
     }
     const Doc newest(*std::ranges::max_element(runs, {}, [](const Value& run) {
         return Doc(run)["CreateIndex"].integer();
@@ -221,6 +220,7 @@ void choose_run(const Context& context, Api& api, FoundJob& job) {
         run_result(context, api, newest)
     ));
     job.id = newest["ID"].text();
+    return {};
 }
 
 Result<Value> search_all(Api& api, const std::string& typed) {
@@ -255,7 +255,8 @@ Result<Value::List> find_all_by_id(
         const bool by_job = std::ranges::any_of(context.command().flags, [](const FlagSpec& spec) {
             return spec.name == "job" && spec.kind == FlagKind::Bool;
         });
-        return failure(
+        return fail(
+            ErrorCode::NotFound,
             "No {}(s) with prefix or id \"{}\" found{}",
             name.singular,
             typed,
@@ -278,7 +279,7 @@ Result<Value::List> find_all_by_id(
         }
     }
     if (matches.empty()) {
-        return failure("No {}(s) with prefix or id \"{}\" found", name.singular, typed);
+        return fail(ErrorCode::NotFound, "No {}(s) with prefix or id \"{}\" found", name.singular, typed);
     }
     if (const std::string found = Doc(matches[0])["Namespace"].text();
         matches.size() == 1 && !found.empty()) {
@@ -293,7 +294,9 @@ Result<Value> find_by_id(
     // A name such as "db" or "cafe" is also a valid ID prefix, and must not select another node.
     if (noun == IdNoun::Node && !Uuid::parse(typed)) {
         NL_TRY_VOID(context.check_one_form());
-        Value::List named = nodes_named(api, typed);
+        NL_TRY_OR(
+            Value::List named, nodes_named(api, typed), "{} node", trouble.empty() ? "Error querying" : trouble
+        );
         if (named.size() > 1) {
             return failure(
                 "Name \"{}\" matched multiple nodes; use an ID\n\n{}",
@@ -330,7 +333,7 @@ Result<Value> find_named_allocation(Context& context, Api& api) {
     }
     const std::string group = context.text("group");
     NL_TRY(FoundJob found, find_job(context, api, context.argument(0)));
-    choose_run(context, api, found);
+    NL_TRY_VOID(choose_run(context, api, found));
     NL_TRY_OR(
         const Value answer,
         api.get({"job", found.id, "allocations"}),

@@ -29,10 +29,10 @@ Result<FoundJob> find_job(
 void tell_other_namespaces(const Context& context, Api& api, std::string_view typed);
 
 /// What a periodic or parameterized job has launched, as far as the token may see it.
-Value::List launches_of(Api& api, const std::string& job);
+Result<Value::List> launches_of(Api& api, const std::string& job);
 /// Takes the place of a periodic or parameterized job, which runs nothing itself, by its newest
 /// run, and says so on standard error. Any other job stays.
-void choose_run(const Context& context, Api& api, FoundJob& job);
+Result<void> choose_run(const Context& context, Api& api, FoundJob& job);
 
 /// The ids of every kind that begin so, under "Matches".
 Result<Value> search_all(Api& api, const std::string& typed);

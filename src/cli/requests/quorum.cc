@@ -51,7 +51,7 @@ std::string explain_lost_quorum(Api& api) {
 Result<Value::List> servers_by_leader(Api& api) {
     NL_TRY(const Value leader, api.get({"status", "leader"}));
     if (Doc(leader).text().empty()) {
-        const auto missing = query_quorum(api).value_or(QuorumStatus{}).missing;
+        const auto missing = for_display(query_quorum(api)).missing;
         return failure(
             "the cluster has no leader. Start the servers that are down{}{}",
             missing.empty() ? "" : ": ",

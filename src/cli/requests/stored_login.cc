@@ -124,7 +124,8 @@ bool select_login_server(const Environment& env, Connection connection, StoredLo
     auto best = addresses.begin();
     for (auto at = addresses.begin(); addresses.size() > 1 && at != addresses.end(); ++at) {
         const auto leader = get_from_server(env, connection, *at, {"status", "leader"});
-        if (leader || leader.error().code == ErrorCode::Internal) {
+        if (leader || leader.error().code == ErrorCode::Internal ||
+            leader.error().code == ErrorCode::Aborted) {
             best = at;
         }
         if (leader && !Doc(*leader).text().empty()) {

@@ -8,17 +8,15 @@ namespace {
 
 /// Whether the job is a workflow whose run went on, and is cancelled now. The job itself stays.
 /// `query` may name a version.
-bool cancel_run(Context& context, const std::string& id, const Query& query) {
-    const auto connected = context.api();
-    if (!connected) {
-        context.ui().error(connected.error().message);
+Result<bool> cancel_run(Context& context, const std::string& id, const Query& query) {
+    NL_TRY(Api* const api, context.api());
+    NL_TRY_OR(const Value run, api->find_if_allowed({"job", id, "run"}, query), "Error reading the run");
+    if (Doc(run)["State"].text() != "running") {
         return false;
     }
-    Api* api = *connected;
-    const auto run = api->get({"job", id, "run"}, query);
-    if (!run || Doc(*run)["State"].text() != "running" ||
-        !api->put({"job", id, "run", "cancel"}, query)) {
-        return false;
+    // Stopping the job because this request failed would skip its cleanup steps.
+    if (const auto cancelled = api->put({"job", id, "run", "cancel"}, query); !cancelled) {
+        return or_empty_if_rejected<bool>(failure_of(cancelled.error(), "Error cancelling the run"));
     }
     context.line("The run is being cancelled; cleanup steps will still run");
     return true;
@@ -61,14 +59,16 @@ Result<int> run_job_cancel(Context& context) {
             return context.usage_error(stop.error().message);
         }
         if (!context.flags().given("version")) {
-            if (cancel_run(*stop, id, {})) {
+            NL_TRY(const bool was_running, cancel_run(*stop, id, {}));
+            if (was_running) {
                 return 0;
             }
             NL_TRY(const bool was_updating, cancel_update(*stop, id));
             return was_updating ? 0 : stop->run();
         }
         const std::string version = fmt::format("{}", context.flags().integer("version"));
-        if (!cancel_run(*stop, id, {{"version", version}})) {
+        NL_TRY(const bool was_running, cancel_run(*stop, id, {{"version", version}}));
+        if (!was_running) {
             return failure("Version {} of job \"{}\" has no run in progress", version, id);
         }
         return 0;

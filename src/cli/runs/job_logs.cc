@@ -47,10 +47,20 @@ public:
         return failed_[allocation];
     }
 
+    /// Errors: a request failed, so -failed may have left out allocations.
+    const Result<void>& status() const { return status_; }
+
 private:
+    void note_failure(const Error& error) {
+        if (is_temporary(error)) {
+            status_ = std::unexpected(error);
+        }
+    }
+
     void load() {
         const auto list = api_.get({"job", job_, "allocations"});
         if (!list) {
+            note_failure(list.error());
             return;
         }
         std::map<std::string, int> copies;
@@ -83,6 +93,7 @@ private:
         // Services and servers of earlier releases have no items.
         const auto answer = api_.get({"job", job_, "items"});
         if (!answer) {
+            note_failure(answer.error());
             return;
         }
         const Doc run(*answer);
@@ -114,17 +125,18 @@ private:
     bool only_failed_;
     std::map<std::string, std::string> names_;
     std::map<std::string, bool> failed_;
+    Result<void> status_;
     std::set<std::string> with_several_tasks_;
 };
 
 /// Finds a garbage-collected job whose logs the nodes have retained.
-std::optional<FoundJob> find_job_with_retained_logs(Api& api, const std::string& typed) {
-    const auto known = api.get({"jobs"}, {{"prefix", typed}, {"per_page", "1"}});
+Result<std::optional<FoundJob>> find_job_with_retained_logs(Api& api, const std::string& typed) {
+    const auto known = api.probe({"jobs"}, {{"prefix", typed}, {"per_page", "1"}});
     if (typed.empty() || !known || !Doc(*known).list().empty()) {
         return std::nullopt;
     }
-    const auto kept = api.get({"kept-logs"}, {{"job", typed}});
-    if (!kept || Doc(*kept).list().empty()) {
+    NL_TRY(const Value kept, api.find_if_allowed({"kept-logs"}, {{"job", typed}}));
+    if (Doc(kept).list().empty()) {
         return std::nullopt;
     }
     return FoundJob{.id = typed, .namespace_ = {}, .stub = {}, .by_prefix = false};
@@ -327,13 +339,13 @@ Result<int> run_job_logs(Context& context, Api& api) {
         return print_access_log(context, api);
     }
     NL_TRY(Query query, job_logs_query(context));
-    auto found = find_job_with_retained_logs(api, context.argument(0));
+    NL_TRY(auto found, find_job_with_retained_logs(api, context.argument(0)));
     if (!found) {
         NL_TRY(found, find_job(context, api, context.argument(0)));
     }
     NL_TRY(const auto other, context.open_api());
     other->use_namespace(api.settings().namespace_);
-    choose_run(context, api, *found);
+    NL_TRY_VOID(choose_run(context, api, *found));
     StepNames names(*other, found->id, context.on("failed"));
     JobLogPrinter printer(context, names);
     std::string rest;
@@ -352,6 +364,9 @@ Result<int> run_job_logs(Context& context, Api& api) {
         });
     const bool is_readable = printer.finish();
     NL_TRY_VOID_OR(done, "Error reading logs");
+    if (context.on("failed")) {
+        NL_TRY_VOID_OR(names.status(), "Error finding the failed allocations");
+    }
     return is_readable ? 0 : 1;
 }
 

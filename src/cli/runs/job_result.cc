@@ -57,12 +57,12 @@ public:
         if (told_waiting_ || evaluation.empty()) {
             return;
         }
-        const auto answer = api_.get({"evaluation", evaluation});
-        if (!answer || Doc(*answer)["Status"].text() == "pending") {
+        const Value answer = api_.get_for_display({"evaluation", evaluation});
+        if (Doc(answer)["Status"].text_or("pending") == "pending") {
             return;
         }
         told_waiting_ = true;
-        if (const Doc failed = Doc(*answer)["FailedTGAllocs"]; !failed.map().empty()) {
+        if (const Doc failed = Doc(answer)["FailedTGAllocs"]; !failed.map().empty()) {
             context_.ui().error(
                 "The job is waiting for placement.\n" + failed_groups(context_, failed, "")
             );

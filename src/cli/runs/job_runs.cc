@@ -70,7 +70,8 @@ Result<int> run_job_runs(Context& context, Api& api) {
     if (const std::string job = context.argument(0); !job.empty()) {
         const auto found = find_job(context, api, job);
         // The records of a job outlast it.
-        if (!found && !api.get({"runs"}, {{"job", job}, {"history", "true"}, {"per_page", "1"}})) {
+        if (!found &&
+            !api.probe({"runs"}, {{"job", job}, {"history", "true"}, {"per_page", "1"}})) {
             return std::unexpected(found.error());
         }
         query.emplace_back("job", found ? found->id : job);
@@ -130,9 +131,9 @@ Result<int> run_job_runs(Context& context, Api& api) {
 }
 
 /// Returns true for a job whose definition is known not to be a workflow.
-bool lacks_steps(Api& api, const std::string& id) {
-    const auto job = api.get({"job", id});
-    return job && !is_workflow(*job);
+Result<bool> lacks_steps(Api& api, const std::string& id) {
+    NL_TRY(const Value job, api.find_if_allowed({"job", id}));
+    return !job.is_null() && !is_workflow(job);
 }
 
 bool selects_steps(const Context& context) {
@@ -177,10 +178,11 @@ Result<int> run_job_again(Context& context, Api& api) {
         }
         return retry_children(context, api, found.id);
     }
-    choose_run(context, api, found);
+    NL_TRY_VOID(choose_run(context, api, found));
     const std::string& job = found.id;
-    if (Doc(found.stub)["Type"].text() == "batch" && !selects_steps(context) &&
-        lacks_steps(api, job)) {
+    const bool may_be_array = Doc(found.stub)["Type"].text() == "batch" && !selects_steps(context);
+    NL_TRY(const bool is_array, may_be_array ? lacks_steps(api, job) : false);
+    if (is_array) {
         return retry_allocations(context, api, job);
     }
     const std::string from = context.text("from");
@@ -215,23 +217,24 @@ Result<int> run_job_again(Context& context, Api& api) {
 Result<int> run_job_pause(Context& context, Api& api) {
     NL_TRY(FoundJob found, find_job(context, api, context.argument(0)));
     const bool ends = context.on("end");
-    if (context.on("children") || (is_parent_job(found.stub) && lacks_steps(api, found.id))) {
+    NL_TRY(const bool has_no_steps, lacks_steps(api, found.id));
+    if (context.on("children") || (is_parent_job(found.stub) && has_no_steps)) {
         return pause_children(context, api, found.id, ends);
     }
     if (Doc(found.stub)["Type"].text() == "batch" && !is_parent_job(found.stub)) {
-        if (lacks_steps(api, found.id)) {
+        if (has_no_steps) {
             return pause_array(context, api, found.id, ends);
         }
         // A paused array becomes a workflow when it is given max_parallel.
-        const auto summary = api.get({"job", found.id, "summary"});
-        if (ends && summary && Doc(*summary)["Paused"].flag()) {
+        NL_TRY(const Value summary, api.find_if_allowed({"job", found.id, "summary"}));
+        if (ends && Doc(summary)["Paused"].flag()) {
             NL_TRY_VOID_OR(
                 api.put({"job", found.id, "children", "pause"}, {}, Value::Map{{"End", true}}),
                 "Error resuming the job"
             );
         }
     }
-    choose_run(context, api, found);
+    NL_TRY_VOID(choose_run(context, api, found));
     const std::string& job = found.id;
     NL_TRY_VOID_OR(
         api.put({"job", job, "run", "pause"}, {}, Value::Map{{"End", ends}}),

@@ -109,8 +109,8 @@ bool is_parent_job(Doc stub) {
 
 void show_queue_position(Context& context, Api& api, const std::string& job_id) {
     // Servers of earlier releases have no such route.
-    const auto jobs = api.get({"queue", "jobs"}, {{"job", job_id}});
-    for (const Doc job : (jobs ? Doc(*jobs) : Doc()).list()) {
+    const Value jobs = api.get_for_display({"queue", "jobs"}, {{"job", job_id}});
+    for (const Doc job : Doc(jobs).list()) {
         if (job["JobID"].text() == job_id) {
             context.ui().section("Queue");
             context.ui().line(key_values(

@@ -21,7 +21,7 @@ bool is_unable_to_fit(Doc entry) {
 }
 
 std::unexpected<Error> unable_to_fit(const Context& context, Api& api, const std::string& job) {
-    const Value evaluations = api.get_newest_first({"job", job, "evaluations"}).value_or(Value());
+    const Value evaluations = for_display(api.get_newest_first({"job", job, "evaluations"}));
     std::string reasons;
     for (const Doc evaluation : Doc(evaluations).list()) {
         if (reasons.empty() && !evaluation["FailedTGAllocs"].map().empty()) {
@@ -86,8 +86,8 @@ Result<Value> ItemWatcher::all() {
     return read({});
 }
 
-Value ItemWatcher::queue_entry() {
-    const Value entries = api_.get({"queue", "jobs"}, {{"job", job_}}).value_or(Value());
+Result<Value> ItemWatcher::queue_entry() {
+    NL_TRY(const Value entries, api_.find_if_allowed({"queue", "jobs"}, {{"job", job_}}));
     for (const Value& entry : Doc(entries).list()) {
         if (Doc(entry)["JobID"].text() == job_) {
             return entry;
@@ -109,7 +109,7 @@ Result<void> ItemWatcher::explain_wait(Doc items) {
         return {};
     }
     next_queue_check_ = now + kQueueCheckInterval;
-    const Value found = queue_entry();
+    NL_TRY(const Value found, queue_entry());
     const Doc entry(found);
     if (const std::string reason = entry["WaitsFor"].text();
         !reason.empty() && reason != reported_) {
@@ -133,11 +133,13 @@ Result<void> ItemWatcher::check_placement() {
     const WallTime deadline = context_.env().now() + kFirstDecisionTimeout;
     while (context_.env().now() < deadline) {
         // The job is registered, so a token that cannot read it has nothing more to learn.
-        const auto items = api_.get({"job", job_, "items"}, {{"summary", "true"}});
-        if (!items || Doc(*items)["Running"].integer() > 0 || have_items_ended(*items)) {
+        NL_TRY(
+            const Value items, api_.find_if_allowed({"job", job_, "items"}, {{"summary", "true"}})
+        );
+        if (items.is_null() || Doc(items)["Running"].integer() > 0 || have_items_ended(items)) {
             return {};
         }
-        const Value entry = queue_entry();
+        NL_TRY(const Value entry, queue_entry());
         if (is_unable_to_fit(entry)) {
             return unable_to_fit(context_, api_, job_);
         }

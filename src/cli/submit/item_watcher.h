@@ -35,7 +35,7 @@ public:
 private:
     Result<Value> read(const Query& query);
     /// Returns the job's entry in the queue, or null.
-    Value queue_entry();
+    Result<Value> queue_entry();
     Result<void> explain_wait(Doc items);
 
     const Context& context_;

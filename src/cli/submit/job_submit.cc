@@ -88,14 +88,19 @@ std::string submit_usage_problem(const Context& context) {
 
 /// Returns the first suitable driver that a node has. If the token cannot list the nodes, it is the
 /// usual one.
-std::string choose_submission_driver(const Context& context, Api& api) {
+Result<std::string> choose_submission_driver(const Context& context, Api& api) {
     if (context.flags().given("driver")) {
         return context.text("driver");
     }
     const std::vector<std::string> drivers = context.text("image").empty()
                                                  ? std::vector<std::string>{"exec", "raw_exec"}
                                                  : std::vector<std::string>{"docker", "podman"};
-    const Value nodes = api.get({"nodes"}).value_or(Value());
+    // The job file can be printed without a cluster.
+    NL_TRY_OR(
+        const Value nodes,
+        context.on("print") ? api.get_for_display({"nodes"}) : api.find_if_allowed({"nodes"}),
+        "Error submitting job"
+    );
     for (const std::string& driver : drivers) {
         // A node that is down counts, so that an outage does not take the isolation away.
         if (std::ranges::any_of(Doc(nodes).list(), [&](Doc node) {
@@ -149,6 +154,7 @@ Result<int> register_submitted_job(
 Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
     NL_TRY(const SubmittedFiles files, select_submitted_files(context));
     NL_TRY(Api* const api, context.api());
+    NL_TRY(const std::string driver, choose_submission_driver(context, *api));
     Submission submission{
         .command = context.arguments(),
         .inputs = files.inputs,
@@ -156,7 +162,7 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
         .id = submission_id(
             context.arguments(), hex_encode(io::random_bytes(kSubmissionSuffixBytes))
         ),
-        .driver = choose_submission_driver(context, *api),
+        .driver = driver,
         .image = context.text("image"),
         .limits = limits,
         .waits = context.on("wait"),

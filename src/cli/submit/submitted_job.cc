@@ -235,7 +235,7 @@ private:
     /// Relays the output of each attempt in turn. If the list cannot be read, a later call catches
     /// up.
     void relay_attempts(std::int64_t version) {
-        Value::List allocs = Doc(api_.get({"job", id_, "allocations"}).value_or(Value())).list();
+        Value::List allocs = Doc(api_.get_for_display({"job", id_, "allocations"})).list();
         std::ranges::sort(allocs, {}, [](Doc alloc) { return alloc["CreateIndex"].integer(); });
         for (const Doc alloc : allocs) {
             const std::string id = alloc["ID"].text();
@@ -306,9 +306,8 @@ private:
         if (const std::int64_t code = item["ExitCode"].integer(); code > 0) {
             return fmt::format("exit code {}", code);
         }
-        const Value alloc = reads_events
-                                ? api_.get({"allocation", item["AllocID"].text()}).value_or(Value())
-                                : Value();
+        const Value alloc =
+            reads_events ? api_.get_for_display({"allocation", item["AllocID"].text()}) : Value();
         const auto failure = first_failure(Doc(alloc));
         return failure ? failure->text : Doc(alloc)["ClientDescription"].text_or("failed");
     }
@@ -367,7 +366,8 @@ int leave_submitted_job(const Context& context, Api& api, const SubmittedJob& su
         context.ui().error(placed.error().message);
     }
     print_progress(context, NextCommands(context, submitted).attach_or_cancel());
-    return placed ? 0 : kSubmitExitUnplaced;
+    // The job is submitted, whether or not its placement could be read.
+    return placed || is_temporary(placed.error()) ? 0 : kSubmitExitUnplaced;
 }
 
 int wait_for_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted) {

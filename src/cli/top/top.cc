@@ -250,7 +250,7 @@ private:
         const Query of_job{{"namespace", job.namespace_}};
         Query newest = of_job;
         newest.emplace_back("per_page", "1");
-        const Value runs = api_.get({"job", job.id, "runs"}, newest).value_or(Value());
+        const Value runs = api_.get_for_display({"job", job.id, "runs"}, newest);
         const std::string id = Doc(runs).at(0)["ID"].text_or(job.id);
         NL_TRY(const Value allocs, api_.get_newest_first({"job", id, "allocations"}, of_job));
         std::pair<std::string, std::string> best;

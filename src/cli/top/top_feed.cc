@@ -10,13 +10,12 @@ Result<TopResponses> fetch_top_data(Api& api) {
     const std::string verdicts_max = "5000";
     TopResponses out;
     NL_TRY(out.overview, api.get({"overview"}, {{"hours", "0"}}));
-    out.jobs =
-        api.get({"verdicts"}, {{"kind", "job"}, {"per_page", verdicts_max}}).value_or(Value());
+    out.jobs = api.get_for_display({"verdicts"}, {{"kind", "job"}, {"per_page", verdicts_max}});
     if (!Doc(out.overview)["Nodes"].map().empty()) {
         out.nodes =
-            api.get({"verdicts"}, {{"kind", "node"}, {"per_page", verdicts_max}}).value_or(Value());
+            api.get_for_display({"verdicts"}, {{"kind", "node"}, {"per_page", verdicts_max}});
     }
-    out.usage = api.get({"usage"}).value_or(Value());
+    out.usage = api.get_for_display({"usage"});
     return out;
 }
 

@@ -283,7 +283,7 @@ private:
                 !groups_.contains(alloc["TaskGroup"].text()) || reached_.contains(node)) {
                 continue;
             }
-            const auto answer = api_.get({"client", "allocation", alloc["ID"].text(), "checks"});
+            const auto answer = api_.probe({"client", "allocation", alloc["ID"].text(), "checks"});
             if (answer || answer.error().code == ErrorCode::PermissionDenied) {
                 reached_.insert(node);
             } else {
@@ -343,23 +343,25 @@ bool names_variable(Doc job, const std::string& path) {
 
 /// Returns the job that owns the variable, or else the jobs that read it. Those that the caller may
 /// not read are left out.
-Value::List jobs_of_variable(Api& api, const std::string& path) {
+Result<Value::List> jobs_of_variable(Api& api, const std::string& path) {
     constexpr std::string_view kJobs = "nomad/jobs/";
     Value::List out;
     if (path.starts_with(kJobs)) {
         const std::size_t length = path.find('/', kJobs.size()) - kJobs.size();
-        if (auto job = api.get({"job", path.substr(kJobs.size(), length)})) {
-            out.push_back(std::move(*job));
+        NL_TRY(Value job, api.find_if_allowed({"job", path.substr(kJobs.size(), length)}));
+        if (!job.is_null()) {
+            out.push_back(std::move(job));
         }
         return out;
     }
-    const Value stubs = api.get({"jobs"}).value_or(Value());
+    NL_TRY(const Value stubs, api.find_if_allowed({"jobs"}));
     for (const Doc stub : Doc(stubs).list()) {
         if (!keeps_running(stub)) {
             continue;
         }
-        if (auto job = api.get({"job", stub["ID"].text()}); job && names_variable(*job, path)) {
-            out.push_back(std::move(*job));
+        NL_TRY(Value job, api.find_if_allowed({"job", stub["ID"].text()}));
+        if (names_variable(job, path)) {
+            out.push_back(std::move(job));
         }
     }
     return out;
@@ -374,7 +376,12 @@ Result<int> follow_variable_change(
         return 0;
     }
     std::list<JobFollower> followers;
-    for (const Value& job : jobs_of_variable(api, path)) {
+    NL_TRY_OR(
+        const Value::List jobs,
+        jobs_of_variable(api, path),
+        "The variable is stored, but its jobs cannot be followed"
+    );
+    for (const Value& job : jobs) {
         followers.emplace_back(context, api, job, index);
     }
     for (Duration waited; waited < kChangeFollowedFor; waited = waited + kVariablePoll) {

@@ -248,7 +248,7 @@ Result<int> run_put(Context& context) {
             where.emplace_back("namespace", Doc(body.at("Namespace")).text());
         }
         // A token may be allowed to write a variable that it cannot read.
-        before = api->get(variable_path(path), where).value_or(Value());
+        before = api->get_for_display(variable_path(path), where);
     }
     NL_TRY_OR(
         const auto reply,
@@ -305,11 +305,7 @@ Result<int> change_items(
     }
     for (int attempt = 0; attempt < kMergeTries; ++attempt) {
         context.env().sleep(kRetryStep * attempt);
-        const auto found = api.get(variable_path(path));
-        if (!found && found.error().code != ErrorCode::NotFound) {
-            return failure_of(found.error(), "Error retrieving variable");
-        }
-        const Value current = found.value_or(Value());
+        NL_TRY_OR(const Value current, api.find(variable_path(path)), "Error retrieving variable");
         Value::Map items = Doc(current)["Items"].map();
         NL_TRY_VOID(change(items));
         // Writing the same items again would still wake every template that reads them.
@@ -325,7 +321,7 @@ Result<int> change_items(
         if (written) {
             context.line(
                 "{} variable \"{}\" with modify index {}",
-                found ? "Updated" : "Created",
+                current.is_null() ? "Created" : "Updated",
                 path,
                 Doc(*written)["ModifyIndex"].integer()
             );

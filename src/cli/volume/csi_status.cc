@@ -116,7 +116,7 @@ void show_unhealthy_instances(const Context& context, Doc plugin) {
 
 Result<int> show_one_plugin(const Context& context, Api& api, std::string id) {
     // An ID prefix works if the token may list plugins.
-    const Value found = api.get({"plugins"}, {{"type", "csi"}, {"prefix", id}}).value_or(Value());
+    NL_TRY(const Value found, api.find_if_allowed({"plugins"}, {{"type", "csi"}, {"prefix", id}}));
     id = Doc(found).list().size() == 1 ? Doc(found).at(0)["ID"].text() : id;
     NL_TRY_OR(const Value response, api.get({"plugin", "csi", id}), "Error querying plugin");
     if (context.wants_object()) {

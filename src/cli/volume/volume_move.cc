@@ -136,7 +136,7 @@ void warn_of_pinned_jobs(const Context& context, Api& api, Doc node) {
         node["Attributes"]["driver.docker.volumes.enabled"].is_null()) {
         return;
     }
-    const Value allocations = api.get({"node", node["ID"].text(), "allocations"}).value_or(Value());
+    const Value allocations = api.get_for_display({"node", node["ID"].text(), "allocations"});
     std::set<std::string> warnings;
     for (const Doc alloc : Doc(allocations).list()) {
         const Doc job = alloc["Job"];
