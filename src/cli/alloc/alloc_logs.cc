@@ -1,8 +1,8 @@
 #include "base/bytes.h"
-#include "cli/alloc/frames.h"
 #include "cli/alloc/tail.h"
 #include "cli/context.h"
 #include "cli/follow/failure.h"
+#include "cli/follow/task_log.h"
 #include "cli/requests/lookup.h"
 
 #include <algorithm>
@@ -22,22 +22,12 @@ struct Wish {
     std::int64_t bytes{0};
 };
 
-Query log_query(const Wish& wish, const char* type, bool follow, std::int64_t from_end) {
-    Query query{
-        {"task", wish.task},
-        {"type", type},
-        {"follow", follow ? "true" : "false"},
-        {"plain", "false"}
-    };
-    query.emplace_back("origin", from_end > 0 ? "end" : "start");
-    query.emplace_back("offset", fmt::format("{}", from_end));
-    return query;
-}
-
 // Both outputs may arrive at once, each on its own thread.
 class Printer {
 public:
     explicit Printer(const Context& context) : context_(context) {}
+
+    const Environment& env() const { return context_.env(); }
 
     void write(std::string_view type, std::string_view bytes) {
         const std::scoped_lock lock(mutex_);
@@ -54,28 +44,21 @@ private:
 };
 
 // The wanted end of the log.
-Result<std::string> read_tail(Api& api, const Wish& wish, const char* type) {
+Result<std::string> read_tail(const Environment& env, Api& api, const Wish& wish, const TaskLog& log) {
     const auto read = [&](std::int64_t from_end) -> Result<std::string> {
         std::string text;
-        FrameReader reader([&](const Frame& frame) {
-            text += frame.data;
-            return true;
-        });
-        NL_TRY_VOID(api.stream(
-            {"client", "fs", "logs", wish.allocation},
-            log_query(wish, type, false, from_end),
-            [&](std::string_view part) { return reader.feed(part); }
-        ));
-        NL_TRY_VOID(reader.status());
+        LogCursor cursor(log, from_end > 0 ? std::optional(from_end) : std::nullopt);
+        NL_TRY_VOID(cursor.copy(env, api, false, [&](std::string_view bytes) { text += bytes; }));
         return text;
     };
     return wish.bytes > 0 ? read(wish.bytes) : read_last_lines(wish.lines, read);
 }
 
 Result<void> print_log(Printer& printer, Api& api, const Wish& wish, const char* type) {
-    std::int64_t from_end = 0;
+    const TaskLog log{wish.allocation, wish.task, type};
+    std::optional<std::int64_t> from_end;
     if (wish.tail) {
-        NL_TRY(const std::string text, read_tail(api, wish, type));
+        NL_TRY(const std::string text, read_tail(printer.env(), api, wish, log));
         if (!wish.follow) {
             printer.write(type, text);
             return {};
@@ -83,22 +66,9 @@ Result<void> print_log(Printer& printer, Api& api, const Wish& wish, const char*
         // Asking once more, from that many bytes before the end and onward, leaves no gap.
         from_end = static_cast<std::int64_t>(text.size());
     }
-    FrameReader reader([&](const Frame& frame) {
-        printer.write(type, frame.data);
-        return true;
+    return LogCursor(log, from_end).copy(printer.env(), api, wish.follow, [&](std::string_view bytes) {
+        printer.write(type, bytes);
     });
-    Query query = log_query(wish, type, wish.follow, from_end);
-    if (wish.tail) {
-        for (auto& [name, value] : query) {
-            value = name == "origin" ? "end" : value;
-        }
-    }
-    NL_TRY_VOID(api.stream(
-        {"client", "fs", "logs", wish.allocation},
-        query,
-        [&](std::string_view part) { return reader.feed(part); }
-    ));
-    return reader.status();
 }
 
 /// Why there is nothing to read: a task that has not started, in the node's words.

@@ -2,6 +2,7 @@
 
 #include "cli/context.h"
 #include "cli/output/tables.h"
+#include "cli/requests/wait.h"
 
 #include <map>
 #include <string>
@@ -9,8 +10,6 @@
 namespace nl::cli {
 
 namespace {
-
-constexpr const char* kRebalanceQueryWait = "60s";
 
 std::string seconds_text(std::int64_t ns) {
     constexpr std::int64_t kSecond = 1'000'000'000;
@@ -85,18 +84,15 @@ public:
         : context_(context), api_(api), run_(std::move(run)) {}
 
     Result<int> watch() {
-        std::int64_t index = 0;
+        Wait wait(context_.env(), &api_, {.subject = "the rebalancing", .interval = seconds(2)});
         while (true) {
+            wait.next_round();
             NL_TRY_OR(
                 const Value response,
-                api_.get(
-                    {"operator", "rebalance"},
-                    {{"index", fmt::format("{}", index)}, {"wait", kRebalanceQueryWait}}
-                ),
+                wait.watch({"operator", "rebalance"}),
                 "Error reading the rebalancing progress"
             );
             const Doc progress(response);
-            index = static_cast<std::int64_t>(api_.last_index());
             const Doc run = progress["Run"];
             if (run["ID"].text() != run_) {
                 return failure("This rebalancing run was superseded by another one");

@@ -4,6 +4,7 @@
 #include "agent/config/config_file.h"
 #include "base/strings.h"
 #include "cli/context.h"
+#include "cli/requests/wait.h"
 #include "hcl/user_text.h"
 
 #include <algorithm>
@@ -107,7 +108,6 @@ std::string settings_node_table(Doc response) {
 }
 
 Result<int> await_cluster_settings(const Context& context, Api& api) {
-    const WallTime deadline = context.env().now() + kSettingsApplyTimeout;
     Result<Value> response;
     const auto has_status = [&](std::string_view status) {
         return std::ranges::any_of(Doc(*response)["Nodes"].list(), [&](Doc node) {
@@ -115,9 +115,12 @@ Result<int> await_cluster_settings(const Context& context, Api& api) {
         });
     };
     // Requests fail while the queried agent restarts.
-    while ((!(response = api.get({"cluster", "settings"})) || has_status("pending")) &&
-           context.env().now() < deadline) {
-        context.env().sleep(kSettingsPollInterval);
+    const WaitOptions options{.timeout = kSettingsApplyTimeout, .interval = kSettingsPollInterval};
+    for (Wait wait(context.env(), nullptr, options); wait.next_round();) {
+        response = api.probe({"cluster", "settings"});
+        if (response && !has_status("pending")) {
+            break;
+        }
     }
     NL_TRY_VOID_OR(response, "Error reading the status of the nodes");
     context.line("\n{}", settings_node_table(*response));

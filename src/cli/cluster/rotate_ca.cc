@@ -1,14 +1,13 @@
 // `cluster rotate-ca` replaces the cluster's CA.
 #include "cli/cluster/rotate_ca.h"
 
-#include "cli/requests/retry.h"
+#include "cli/requests/wait.h"
 
 #include <algorithm>
 
 namespace nl::cli {
 namespace {
 
-constexpr Duration kRotationPoll = milliseconds(250);
 /// The command stops waiting when no machine has switched for this long.
 constexpr Duration kRotationStallTimeout = seconds(45);
 constexpr std::size_t kPendingNamesMax = 20;
@@ -16,22 +15,26 @@ constexpr int kRotationPendingExit = 2;
 
 Result<Value> wait_for_live_machines(const Environment& env, Api& api) {
     std::size_t fewest = SIZE_MAX;
-    for (WallTime deadline;; env.sleep(kRotationPoll)) {
-        NL_TRY(Value status, retry_for(env, kFailoverTimeout, [&] {
-                   return api.get({"cluster", "ca"});
+    Value status;
+    for (Wait wait(env, nullptr, {.subject = "the rotation", .timeout = kRotationStallTimeout});
+         wait.next_round();) {
+        // While a server changes its certificate, even a rejection may be temporary.
+        NL_TRY(status, retry_for(env, kFailoverTimeout, [&] {
+                   return api.probe({"cluster", "ca"});
                }));
         const Value::List& pending = Doc(status)["Pending"].list();
         if (pending.size() < fewest) {
             fewest = pending.size();
-            deadline = env.now() + kRotationStallTimeout;
+            wait.extend();
         }
         const bool is_blocked = !pending.empty() && std::ranges::none_of(pending, [](Doc machine) {
             return machine["Up"].flag();
         });
-        if (!Doc(status)["Rotating"].flag() || is_blocked || env.now() >= deadline) {
-            return status;
+        if (!Doc(status)["Rotating"].flag() || is_blocked) {
+            break;
         }
     }
+    return status;
 }
 
 std::string format_pending(Doc status) {

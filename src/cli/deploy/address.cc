@@ -2,6 +2,7 @@
 
 #include "acme/names.h"
 #include "cli/deploy/url_probe.h"
+#include "cli/requests/wait.h"
 #include "expr/capture_adapter.h"
 
 #include <algorithm>
@@ -11,7 +12,6 @@ namespace nl::cli {
 namespace {
 
 constexpr Duration kCertificateTimeout = seconds(60);
-constexpr Duration kCertificatePollInterval = milliseconds(250);
 /// Time allowed for a new certificate to reach publishing nodes that cannot be probed.
 constexpr Duration kCertificatePropagationDelay = seconds(1);
 constexpr Duration kReplacedDrainTimeout = seconds(10);
@@ -99,11 +99,12 @@ Result<std::string> instance_address(
     const Context& context, Api& api, Doc job, const std::string& service, bool waits
 ) {
     const std::string id = job["ID"].text();
-    const WallTime end = context.env().now() + (waits ? kReplacedDrainTimeout : Duration{});
-    while (true) {
+    std::string address;
+    const WaitOptions options{.timeout = waits ? kReplacedDrainTimeout : Duration{}};
+    for (Wait wait(context.env(), &api, options); wait.next_round();) {
         NL_TRY(const Value allocs, api.find_if_allowed({"job", id, "allocations"}));
         NL_TRY(const Value services, api.find_if_allowed({"job", id, "services"}));
-        std::string address;
+        address.clear();
         bool has_others = false;
         for (const Value& item : Doc(services).list()) {
             const Doc one(item);
@@ -122,20 +123,24 @@ Result<std::string> instance_address(
                 );
             }
         }
-        if ((!has_others && !address.empty()) || context.env().now() >= end) {
-            return address;
+        if (!has_others && !address.empty()) {
+            break;
         }
-        context.env().sleep(kCertificatePollInterval);
     }
+    return address;
 }
 
 /// Waits for the certificate of `host` and reports the outcome. Returns true if it was issued.
 Result<bool> await_certificate(
     const Context& context, Api& api, const std::string& host, bool should_announce
 ) {
-    const WallTime started = context.env().now();
     std::string told;
-    while (true) {
+    for (Wait wait(
+             context.env(),
+             &api,
+             {.subject = "the certificate's order", .timeout = kCertificateTimeout}
+         );
+         wait.next_round();) {
         NL_TRY(const Value publishing, publishing_of(api, host));
         const Doc name = Doc(publishing)["Names"].at(0);
         if (is_certified(context, publishing)) {
@@ -146,7 +151,7 @@ Result<bool> await_certificate(
                         "{}: certificate from {} after {:.0f} s, valid until {}.",
                         host,
                         name["Authority"].text(),
-                        (context.env().now() - started).seconds(),
+                        wait.elapsed().seconds(),
                         format_day_and_month(
                             parse_rfc3339(name["NotAfter"].text()).value_or(WallTime{})
                         )
@@ -170,17 +175,12 @@ Result<bool> await_certificate(
             !problem.empty() && problem != told) {
             print_progress(context, told = problem);
         }
-        if (context.env().now() - started >= kCertificateTimeout) {
-            print_progress(
-                context,
-                fmt::format(
-                    "{} has no certificate yet. More: nomad-lite operator publishing status", host
-                )
-            );
-            return false;
-        }
-        context.env().sleep(kCertificatePollInterval);
     }
+    print_progress(
+        context,
+        fmt::format("{} has no certificate yet. More: nomad-lite operator publishing status", host)
+    );
+    return false;
 }
 
 std::string published_address(

@@ -7,6 +7,7 @@
 #include "cli/deploy/job_images.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/provenance.h"
+#include "cli/requests/wait.h"
 #include "detect/generated_file.h"
 #include "detect/label.h"
 #include "expr/capture_adapter.h"
@@ -22,25 +23,21 @@ namespace {
 constexpr std::int64_t kHighestPort = 65'535;
 constexpr unsigned kProjectFileMode = 0644;
 constexpr Duration kNetworkAwaitedFor = seconds(10);
-constexpr Duration kNetworkPoll = milliseconds(250);
 
 /// The job file keeps this answer, so a network that is still starting is worth a short wait.
 Result<bool> has_private_network(const Context& context, Api& api) {
-    for (Duration waited;; waited = waited + kNetworkPoll) {
+    for (Wait wait(context.env(), nullptr, {.timeout = kNetworkAwaitedFor}); wait.next_round();) {
         NL_TRY(const Value network, api.find_if_allowed({"network"}));
         if (!Doc(network)["Enabled"].flag() || Doc(network)["Ready"].flag()) {
             return Doc(network)["Ready"].flag();
         }
-        if (waited >= kNetworkAwaitedFor) {
-            context.ui().warn(fmt::format(
-                "The job file does not use the private network, which is not ready on every node. "
-                "To see why: {} network status",
-                context.program()
-            ));
-            return false;
-        }
-        context.env().sleep(kNetworkPoll);
     }
+    context.ui().warn(fmt::format(
+        "The job file does not use the private network, which is not ready on every node. "
+        "To see why: {} network status",
+        context.program()
+    ));
+    return false;
 }
 
 Result<void> read_repeated_flags(const Context& context, detect::DeployOptions& out) {

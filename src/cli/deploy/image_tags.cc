@@ -6,6 +6,7 @@
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/provenance.h"
 #include "cli/deploy/secrets.h"
+#include "cli/requests/wait.h"
 #include "drivers/engine/options/create.h"
 
 #include <algorithm>
@@ -180,9 +181,9 @@ private:
             {"Pull", names},
             {"Images", names}
         };
-        const WallTime deadline = context_.env().now() + kPullWaitMax;
+        const WaitOptions options{.timeout = kPullWaitMax, .interval = kPullPollInterval};
         std::string problem = fmt::format("it took more than {}", to_string(kPullWaitMax));
-        while (context_.env().now() < deadline) {
+        for (Wait wait(context_.env(), &api_, options); wait.next_round();) {
             NL_TRY(const Value answers, ask_engines(api_, job_, query));
             const Doc answer = Doc(answers)["Nodes"].at(0);
             const Doc result = answer["Pulls"][name];
@@ -193,7 +194,6 @@ private:
                 problem = result.text_or(answer["Error"].text_or("the node is no longer ready"));
                 break;
             }
-            context_.env().sleep(kPullPollInterval);
         }
         return failure(
             "node {} cannot pull the image {}: {}", node["NodeName"].text(), name, problem

@@ -1,6 +1,8 @@
 #include "cli/deploy/rollout.h"
 
 #include "cli/follow/failure.h"
+#include "cli/follow/task_log.h"
+#include "cli/requests/wait.h"
 #include "detect/startup_advice.h"
 
 #include <algorithm>
@@ -12,8 +14,6 @@ namespace {
 constexpr Duration kRolloutPollInterval = milliseconds(150);
 /// How long a version may stay unplaced, listen on the wrong port or reject its health check.
 constexpr Duration kRolloutGracePeriod = seconds(10);
-/// Allows time for a leader election.
-constexpr Duration kServersUnreachableMax = seconds(30);
 constexpr std::int64_t kRestartsMax = 3;
 constexpr std::size_t kTaskLinesShown = 20;
 constexpr int kTaskLogBytesRead = 32 << 10;
@@ -84,36 +84,27 @@ public:
         : context_(context), api_(api), file_(file), deployed_(deployed), begun_(now()) {}
 
     Result<void> follow() {
-        WallTime answered = now();
-        while (true) {
-            if (const auto read = read_state()) {
-                answered = now();
-                NL_TRY(const bool has_ended, look());
-                if (has_ended) {
-                    return {};
-                }
-            } else if (read.error().code == ErrorCode::PermissionDenied ||
-                       read.error().code == ErrorCode::NotFound ||
-                       now() - answered > kServersUnreachableMax) {
-                return failure_of(
-                    read.error(),
-                    "the new version was registered, but monitoring its deployment failed"
-                );
-            }
-            context_.env().sleep(
-                now() - begun_ < kRolloutGracePeriod ? kRolloutPollInterval : seconds(1)
+        Wait wait(context_.env(), &api_, {.subject = "the deployment"});
+        for (bool has_ended = false; !has_ended && wait.next_round();) {
+            NL_TRY_VOID_OR(
+                read_state(wait),
+                "the new version was registered, but monitoring its deployment failed"
             );
+            NL_TRY(has_ended, look());
         }
+        return {};
     }
 
     Result<void> follow_last_steps() {
+        Wait wait(context_.env(), &api_, {.subject = "the deployment"});
         while (true) {
+            wait.next_round();
             NL_TRY(const auto steps, open_steps());
             if (!steps) {
                 return {};
             }
             const std::string& open = *steps;
-            NL_TRY_VOID(read_state());
+            NL_TRY_VOID(read_state(wait));
             const std::string status = Doc(deployment_)["Status"].text_or("successful");
             if (Doc(job_)["Type"].text() != "service" || status != "successful") {
                 return {};
@@ -148,7 +139,6 @@ public:
                 );
                 return {};
             }
-            context_.env().sleep(kRolloutPollInterval);
         }
     }
 
@@ -183,10 +173,12 @@ private:
         return now() - since_.try_emplace(what, now()).first->second >= time;
     }
 
-    Result<void> read_state() {
+    Result<void> read_state(Wait& wait) {
+        wait.pace(wait.elapsed() < kRolloutGracePeriod ? kRolloutPollInterval : seconds(1));
         // Read evaluations first, so that the later reads include the results of any that
         // completed.
-        NL_TRY(evaluations_, api_.get_newest_first({"job", deployed_.job, "evaluations"}));
+        NL_TRY(evaluations_, wait.watch({"job", deployed_.job, "evaluations"}));
+        sort_newest_first(evaluations_);
         NL_TRY(job_, api_.get({"job", deployed_.job}));
         NL_TRY(
             const Value deployments, api_.get_newest_first({"job", deployed_.job, "deployments"})
@@ -585,19 +577,12 @@ private:
 
     void print_log_tail(const std::string& alloc, const std::string& task) {
         for (const char* type : {"stdout", "stderr"}) {
-            const auto text = api_.get_text(
-                {"client", "fs", "logs", alloc},
-                {{"task", task},
-                 {"type", type},
-                 {"origin", "end"},
-                 {"offset", std::to_string(kTaskLogBytesRead)},
-                 {"plain", "true"}}
-            );
-            if (const std::string lines = last_lines(text.value_or(""), kTaskLinesShown);
-                !lines.empty()) {
+            const std::string text =
+                log_tail_for_display(api_, {alloc, task, type}, kTaskLogBytesRead);
+            if (const std::string lines = last_lines(text, kTaskLinesShown); !lines.empty()) {
                 print_progress(context_, lines);
                 // Only such a job file passes the job's variable to the application.
-                if (const std::string advice = detect::startup_advice(*text, deployed_.job);
+                if (const std::string advice = detect::startup_advice(text, deployed_.job);
                     !advice.empty() && file_.text.contains("nomadVarExists $own")) {
                     advice_ = ". " + advice;
                 }

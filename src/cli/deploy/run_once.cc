@@ -5,6 +5,8 @@
 #include "cli/deploy/deploy_output.h"
 #include "cli/deploy/engine_query.h"
 #include "cli/follow/failure.h"
+#include "cli/follow/log_relay.h"
+#include "cli/requests/wait.h"
 #include "detect/application.h"
 #include "drivers/engine/options/container_network.h"
 #include "io/entropy.h"
@@ -16,7 +18,6 @@
 namespace nl::cli {
 namespace {
 
-constexpr Duration kOneOffPollInterval = milliseconds(250);
 constexpr Duration kOneOffPlacementTimeout = seconds(30);
 /// Allows time to pull an image.
 constexpr Duration kOneOffStartTimeout = seconds(900);
@@ -291,20 +292,19 @@ public:
                 "the servers are too old to run a command with the job's secrets; upgrade them"
             );
         }
-        const WallTime started = context_.env().now();
-        WallTime responded = started;
+        Wait wait(context_.env(), &api_, {.subject = "job " + id_, .outage = kOneOffServerTimeout});
         while (true) {
-            const WallTime now = context_.env().now();
-            if (const auto allocs = api_.get({"job", id_, "allocations"})) {
-                responded = now;
-                NL_TRY(const auto code, poll(Doc(*allocs).at(0), now - started));
-                if (code) {
-                    return *code;
-                }
-            } else if (now - responded > kOneOffServerTimeout) {
-                return failure_of(allocs.error(), "the job " + id_ + " may still be running");
+            wait.next_round();
+            NL_TRY_OR(
+                const Value allocs,
+                wait.watch({"job", id_, "allocations"}),
+                "the job {} may still be running",
+                id_
+            );
+            NL_TRY(const auto code, poll(Doc(allocs).at(0), wait.elapsed()));
+            if (code) {
+                return *code;
             }
-            context_.env().sleep(kOneOffPollInterval);
         }
     }
 
@@ -360,9 +360,16 @@ private:
             }
             return std::nullopt;
         }
-        print_new_output(alloc["ID"].text());
+        if (!relay_) {
+            relay_.emplace(context_, api_.settings(), alloc["ID"].text(), task_, output_);
+        }
         if (status == "running") {
             return std::nullopt;
+        }
+        // A lost node has no more output, and neither has a task that never started.
+        const bool has_log = status != "lost" && !read_time(state["StartedAt"]).is_zero();
+        if (const auto copied = has_log ? relay_->finish() : Result<void>(); !copied) {
+            context_.ui().warn("The command's output may be incomplete: " + copied.error().message);
         }
         const auto exit =
             std::ranges::find(events, "Terminated", [](Doc event) { return event["Type"].text(); });
@@ -384,28 +391,6 @@ private:
         );
     }
 
-    void print_new_output(const std::string& alloc) {
-        for (const std::string type : {"stdout", "stderr"}) {
-            const auto text = api_.get_text(
-                {"client", "fs", "logs", alloc},
-                {{"task", task_},
-                 {"type", type},
-                 {"origin", "start"},
-                 {"offset", std::to_string(offsets_[type])},
-                 {"plain", "true"}}
-            );
-            if (text) {
-                offsets_[type] += text->size();
-                (type == "stdout" ? output_ : context_.env().err)(*text);
-            } else if (text.error().code != ErrorCode::NotFound &&
-                       !std::exchange(has_warned_, true)) {
-                context_.ui().warn(
-                    "The command's output may be incomplete: " + text.error().message
-                );
-            }
-        }
-    }
-
     const Context& context_;
     Api& api_;
     std::string id_;
@@ -413,8 +398,7 @@ private:
     std::string task_;
     /// The node on which the command must run; empty if any node will do.
     std::string node_;
-    Map<std::size_t> offsets_;
-    bool has_warned_{false};
+    std::optional<LogRelay> relay_;
 };
 
 std::vector<std::string> one_off_argv(const GroupTask& source, const std::string& line) {

@@ -2,6 +2,7 @@
 
 #include "acme/publishers.h"
 #include "cli/deploy/deploy_output.h"
+#include "cli/requests/wait.h"
 #include "io/curl_handle.h"
 
 #include <set>
@@ -73,10 +74,10 @@ UrlProbe probe_published_url(const std::string& url, const std::string& address)
 
 Result<bool> await_published_url(const Context& context, Api& api, const std::string& url) {
     NL_TRY(std::set<std::string> waiting, publishing_node_addresses(api));
-    const WallTime deadline = context.env().now() + kUrlRoutedTimeout;
     std::optional<UrlProbe> success;
     std::string problem;
-    while (true) {
+    for (Wait wait(context.env(), nullptr, {.timeout = kUrlRoutedTimeout});
+         !waiting.empty() && wait.next_round();) {
         std::erase_if(waiting, [&](const std::string& address) {
             const UrlProbe probe = probe_published_url(url, address);
             if (!probe.problem.empty()) {
@@ -87,10 +88,6 @@ Result<bool> await_published_url(const Context& context, Api& api, const std::st
             }
             return probe.problem.empty();
         });
-        if (waiting.empty() || context.env().now() >= deadline) {
-            break;
-        }
-        context.env().sleep(milliseconds(250));
     }
     if (!waiting.empty() && !success) {
         return failure(

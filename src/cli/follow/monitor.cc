@@ -3,6 +3,7 @@
 #include "cli/follow/failure.h"
 #include "cli/output/tables.h"
 #include "cli/output/verdict_view.h"
+#include "cli/requests/wait.h"
 
 #include <algorithm>
 #include <array>
@@ -17,14 +18,12 @@ constexpr Duration kProblemsAfter = seconds(8);
 constexpr int kPlacementFailed = 2;
 // A chain of waiting evaluations is followed this far.
 constexpr int kMaxChain = 16;
-constexpr int kQuickPolls = 20;
-constexpr Duration kQuickPoll = milliseconds(50);
-constexpr Duration kSlowPoll = seconds(1);
+constexpr Duration kEvaluationInterval = seconds(1);
 constexpr Duration kDeploymentPoll = milliseconds(250);
 // On a terminal the picture moves also while nothing changes.
 constexpr Duration kRedrawn = milliseconds(250);
 // How long a deployment that goes back to an older version may take to begin.
-constexpr int kRollbackPolls = 8;
+constexpr Duration kRollbackStartsWithin = seconds(2);
 constexpr std::array<std::string_view, 10> kSpinner{
     "⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"
 };
@@ -52,8 +51,9 @@ public:
     Result<int> follow(const std::string& id, int link) {
         headline(fmt::format("Monitoring evaluation \"{}\"", shown(id)));
         Value evaluation;
-        for (int poll = 0;; ++poll) {
-            auto answer = api_.get({"evaluation", id});
+        const WaitOptions options{.subject = "the evaluation", .interval = kEvaluationInterval};
+        for (Wait wait(context_.env(), &api_, options); wait.next_round();) {
+            auto answer = wait.watch({"evaluation", id});
             if (!answer && answer.error().code == ErrorCode::NotFound) {
                 return failure("==> No evaluation with id \"{}\" found", id);
             }
@@ -73,7 +73,6 @@ public:
             if (is_terminal(status_)) {
                 break;
             }
-            context_.env().sleep(poll < kQuickPolls ? kQuickPoll : kSlowPoll);
         }
         return finish(evaluation, link);
     }
@@ -221,20 +220,15 @@ public:
           wait_(redraw_ ? std::min(wait, kRedrawn) : wait) {}
 
     Result<int> follow(const std::string& id) {
-        const auto began = context_.env().now();
-        std::uint64_t index = 0;
+        Wait wait(context_.env(), &api_, {.subject = "the deployment", .interval = wait_});
         while (true) {
-            Query query;
-            if (index > 0) {
-                query = {{"index", fmt::format("{}", index)}, {"wait", to_string(wait_)}};
-            }
+            wait.next_round();
             NL_TRY_OR(
                 const Value answer,
-                api_.get({"deployment", id}, query),
+                wait.watch({"deployment", id}),
                 "{}: Error fetching deployment",
                 context_.time(context_.env().now())
             );
-            index = api_.last_index();
             const Doc deployment(answer);
             const std::string status = deployment["Status"].text();
             const bool ended = status == "successful" || status == "failed" ||
@@ -244,10 +238,10 @@ public:
                 return finish(deployment, status);
             }
             tell_first_failure(deployment);
-            if (context_.env().now() - began >= kProblemsAfter) {
+            if (wait.elapsed() >= kProblemsAfter) {
                 tell_first_problem(deployment);
             }
-            context_.env().sleep(kDeploymentPoll);
+            wait.pace(kDeploymentPoll);
         }
     }
 
@@ -365,13 +359,12 @@ private:
 
     /// The deployment that goes back to the last stable version; "" if none begins soon.
     std::string rollback_of(Doc deployment) {
-        for (int poll = 0; poll < kRollbackPolls; ++poll) {
+        for (Wait wait(context_.env(), nullptr, {.timeout = kRollbackStartsWithin}); wait.next_round();) {
             const Value latest = api_.get_for_display({"job", deployment["JobID"].text(), "deployment"});
             if (Doc(latest)["ID"].text() != deployment["ID"].text() &&
                 Doc(latest)["CreateIndex"].integer() > deployment["CreateIndex"].integer()) {
                 return Doc(latest)["ID"].text();
             }
-            context_.env().sleep(kDeploymentPoll);
         }
         return "";
     }

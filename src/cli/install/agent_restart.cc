@@ -5,6 +5,7 @@
 #include "base/strings.h"
 #include "cli/install/local_server.h"
 #include "cli/requests/quorum.h"
+#include "cli/requests/wait.h"
 #include "drivers/processes/run_program.h"
 #include "install/agent_files.h"
 #include "install/first_config.h"
@@ -154,15 +155,13 @@ Result<void> AgentRestart::check_feature_level() const {
 
 Result<void> AgentRestart::restart() const {
     NL_TRY_VOID(service_->restart());
-    const Environment& env = context_->env();
-    const WallTime end = env.now() + kAgentReadyTimeout;
-    while (config_->managed_tls && !io::exists(agent::cluster_files(*config_).address())) {
-        if (env.now() >= end) {
-            return failure("timed out waiting for it to become ready");
+    const WaitOptions options{.timeout = kAgentReadyTimeout, .interval = kAgentReadyPoll};
+    for (Wait wait(context_->env(), nullptr, options); wait.next_round();) {
+        if (!config_->managed_tls || io::exists(agent::cluster_files(*config_).address())) {
+            return {};
         }
-        env.sleep(kAgentReadyPoll);
     }
-    return {};
+    return failure("timed out waiting for it to become ready");
 }
 
 Result<void> AgentRestart::wait_until_as_before() const {
@@ -170,17 +169,16 @@ Result<void> AgentRestart::wait_until_as_before() const {
         return {};
     }
     const Environment& env = context_->env();
-    const WallTime end = env.now() + kAgentReadyTimeout;
+    const WaitOptions options{.timeout = kAgentReadyTimeout, .interval = kAgentHealthPoll};
     int pid = 0;
     WallTime good_since;
-    while (env.now() < end) {
+    for (Wait wait(env, nullptr, options); wait.next_round();) {
         const int current = install::running_agent(data_dir_).value_or(install::RunningAgent{}).pid;
         if (std::exchange(pid, current) != current || health() < before_) {
             good_since = env.now();
         } else if (env.now() >= good_since + kAgentStableTime) {
             return {};
         }
-        env.sleep(kAgentHealthPoll);
     }
     return failure(
         "it did not {} within {}",

@@ -4,6 +4,7 @@
 #include "agent/stopped_agent.h"
 #include "cli/install/local_server.h"
 #include "cli/requests/quorum.h"
+#include "cli/requests/wait.h"
 #include "install/agent_files.h"
 #include "install/service_user.h"
 
@@ -49,11 +50,12 @@ Result<void> try_removal(const LeavingServer& self, Api& api) {
 /// server.
 Result<void> remove_through(const LeavingServer& self, const std::vector<std::string>& addresses) {
     const Environment& env = self.context.env();
-    const WallTime end = env.now() + kRemovalTimeout;
     Result<void> outcome =
         failure("no other server is responding. Start the servers that are down");
-    do {
-        env.sleep(kContactWindow);
+    // The leader needs this long to notice that a server has just stopped.
+    env.sleep(kContactWindow);
+    for (Wait wait(env, nullptr, {.timeout = kRemovalTimeout, .interval = kContactWindow});
+         wait.next_round();) {
         for (const std::string& address : addresses) {
             const auto api = connect_to_server(self.context.env(), self.config, address);
             if (!api || !(*api)->probe({"status", "leader"})) {
@@ -64,7 +66,8 @@ Result<void> remove_through(const LeavingServer& self, const std::vector<std::st
                 return {};
             }
         }
-    } while (env.now() < end);
+    }
+
     return outcome;
 }
 

@@ -1,6 +1,7 @@
 #include "cli/install/local_server.h"
 
 #include "agent/config/features/managed_settings.h"
+#include "cli/requests/wait.h"
 #include "install/agent_files.h"
 
 #include <csignal>
@@ -50,15 +51,14 @@ Result<void> terminate_agent(const Context& context, const std::string& data_dir
         return {};
     }
     ::kill(agent->pid, SIGTERM);
-    const WallTime end = context.env().now() + kAgentExitTimeout;
+    Wait wait(context.env(), nullptr, {.timeout = kAgentExitTimeout, .interval = kAgentExitPoll});
     while (install::is_agent_process(agent->pid)) {
-        if (context.env().now() >= end) {
+        if (!wait.next_round()) {
             return failure(
                 "the agent (process {}) did not exit in time: stop it, and run this command again",
                 agent->pid
             );
         }
-        context.env().sleep(kAgentExitPoll);
     }
     context.line("Stopped the agent");
     return {};

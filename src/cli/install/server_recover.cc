@@ -3,7 +3,7 @@
 #include "cli/install/local_server.h"
 #include "cli/install/machine_flags.h"
 #include "cli/requests/quorum.h"
-#include "cli/requests/retry.h"
+#include "cli/requests/wait.h"
 #include "install/agent_files.h"
 #include "install/first_config.h"
 #include "install/system_service.h"

@@ -4,6 +4,7 @@
 #include "cli/job/restart_crashes.h"
 #include "cli/output/tables.h"
 #include "cli/requests/lookup.h"
+#include "cli/requests/wait.h"
 
 #include <algorithm>
 #include <set>
@@ -18,8 +19,8 @@ namespace {
 constexpr std::size_t kTimeColumns = 31;
 constexpr Duration kPoll = seconds(1);
 // "Still waiting" is said this often; after the longest wait the batch has failed.
-constexpr std::int64_t kPollsBetweenSigns = 60;
-constexpr std::int64_t kMostPolls = 24 * 60 * 60;
+constexpr Duration kStillWaitingEvery = minutes(1);
+constexpr Duration kRestartTimeout = hours(24);
 constexpr int kMostQuestions = 100;
 /// Each restart in progress takes a thread and a connection, and agents limit those of one client.
 constexpr std::size_t kConcurrentRestartsMax = 64;
@@ -516,8 +517,10 @@ private:
     std::optional<Problem> await_replacement(Doc alloc, std::uint64_t index) {
         const std::string old = alloc["ID"].text();
         std::string current = old;
-        for (std::int64_t polls = 1; polls <= kMostPolls; ++polls) {
-            const auto now_it = api_.get({"allocation", current});
+        const WaitOptions options{.subject = "this replacement", .timeout = kRestartTimeout, .interval = kPoll};
+        Duration next_sign = kStillWaitingEvery;
+        for (Wait wait(context_.env(), &api_, options); wait.next_round();) {
+            const auto now_it = wait.watch({"allocation", current});
             if (!now_it) {
                 Problem problem = problem_of(now_it.error());
                 problem.text = fmt::format(
@@ -535,6 +538,7 @@ private:
                     short_id(a["NextAllocation"])
                 ));
                 current = next;
+                wait.pace({});
                 continue;
             }
             const std::string status = a["ClientStatus"].text();
@@ -545,15 +549,15 @@ private:
             if (auto problem = placement_failure(alloc["TaskGroup"].text(), index)) {
                 return problem;
             }
-            if (polls % kPollsBetweenSigns == 0) {
+            if (wait.elapsed() >= next_sign) {
+                next_sign = wait.elapsed() + kStillWaitingEvery;
                 say(fmt::format(
                     "Still waiting for allocation \"{}\" to be replaced", short_id(alloc["ID"])
                 ));
             }
-            context_.env().sleep(kPoll);
         }
         return Problem{
-            fmt::format("No replacement allocation started within {}", to_string(Duration{kPoll.ns * kMostPolls}))
+            fmt::format("No replacement allocation started within {}", to_string(kRestartTimeout))
         };
     }
 
@@ -631,13 +635,13 @@ Result<int> restart_rolling(Context& context, Api& api, const std::string& job) 
         "Replacing {}. The restart continues if you interrupt this command.",
         plural(Doc(restart)["Total"].integer(), "allocation")
     );
-    for (std::int64_t polls = 0; Doc(restart)["Status"].text() == "pending"; ++polls) {
-        if (polls == kMostPolls) {
+    Wait wait(context.env(), &api, {.subject = "the restart", .timeout = kRestartTimeout, .interval = kPoll});
+    while (Doc(restart)["Status"].text() == "pending") {
+        if (!wait.next_round()) {
             return failure("The restart of job \"{}\" has not finished yet", job);
         }
-        context.env().sleep(kPoll);
         const std::string before = Doc(restart)["StatusDescription"].text();
-        NL_TRY_OR(restart, api.get({"job", job, "restart"}), "Error following the restart");
+        NL_TRY_OR(restart, wait.watch({"job", job, "restart"}), "Error following the restart");
         if (const std::string now = Doc(restart)["StatusDescription"].text();
             now != before && Doc(restart)["Status"].text() == "pending") {
             context.ui().warn(now + ".");

@@ -2,6 +2,7 @@
 
 #include "cli/context.h"
 #include "cli/requests/lookup.h"
+#include "cli/requests/wait.h"
 #include "cli/volume/volume_move.h"
 
 #include <map>
@@ -56,19 +57,15 @@ public:
         : context_(context), api_(api), node_(std::move(node)) {}
 
     Result<int> follow() {
+        Wait wait(context_.env(), &api_, {.subject = "the drain", .interval = kDrainPoll});
         while (true) {
+            wait.next_round();
             NL_TRY_OR(const Value node, api_.get({"node", node_}), "Error monitoring node");
-            Query changed;
-            if (seen_ > 0) {
-                // Answered as soon as one changes, so that no step is missed.
-                changed = {{"index", fmt::format("{}", seen_)}, {"wait", to_string(kDrainPoll)}};
-            }
             NL_TRY_OR(
                 const Value allocations,
-                api_.get({"node", node_, "allocations"}, changed),
+                wait.watch({"node", node_, "allocations"}),
                 "Error monitoring allocations"
             );
-            seen_ = api_.last_index();
             const bool running = show(Doc(allocations).list());
             const bool draining = !Doc(node)["DrainStrategy"].is_null();
             if (draining) {
@@ -87,9 +84,6 @@ public:
             if (!draining && !running) {
                 say(fmt::format("All allocations on node \"{}\" have stopped", node_));
                 return 0;
-            }
-            if (seen_ == 0) {
-                context_.env().sleep(kDrainPoll);
             }
         }
     }
@@ -178,8 +172,6 @@ private:
         bool stops{false};
     };
     std::map<std::string, Seen> allocations_;
-    /// The index of the last look at them; 0 before the first.
-    std::uint64_t seen_{0};
 };
 
 std::string drain_mistake(const Context& context) {

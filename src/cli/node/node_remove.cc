@@ -3,7 +3,7 @@
 #include "cli/operations/follow_operation.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/quorum.h"
-#include "cli/requests/retry.h"
+#include "cli/requests/wait.h"
 #include "model/allocation/instance_data.h"
 #include "model/docker_volumes.h"
 #include "wire/json.h"

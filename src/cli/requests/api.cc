@@ -325,12 +325,16 @@ Result<Value> Api::probe(const ApiPath& path, Query query) {
 
 Result<Value> Api::get_newest_first(const ApiPath& path, Query query) {
     NL_TRY(Value answer, get(path, std::move(query)));
+    sort_newest_first(answer);
+    return answer;
+}
+
+void sort_newest_first(Value& answer) {
     if (Value::List* list = answer.as_list()) {
         std::ranges::stable_sort(*list, std::greater<>{}, [](const Value& item) {
             return Doc(item)["CreateIndex"].integer();
         });
     }
-    return answer;
 }
 
 Result<Value> Api::put(const ApiPath& path, Query query, const Value& body) {

@@ -51,6 +51,9 @@ Headers call_headers(const ApiSettings& settings);
 /// For a reply of `Api::exchange`. Errors: "Unexpected response code: …" unless it is 200.
 Result<HttpReply> expect_ok(Result<HttpReply> reply);
 
+/// Sorts a list by CreateIndex.
+void sort_newest_first(Value& answer);
+
 /// How often a command that changes a part of an object begins again because somebody else changed
 /// the object in between.
 inline constexpr int kMergeTries = 10;

@@ -2,6 +2,7 @@
 #include "base/bytes.h"
 #include "cli/context.h"
 #include "cli/requests/lookup.h"
+#include "cli/requests/wait.h"
 #include "cli/runs/since.h"
 
 #include <algorithm>
@@ -156,7 +157,9 @@ Result<int> print_access_log(Context& context, Api& api) {
     NL_TRY(const FoundJob job, find_job(context, api, context.argument(0)));
     std::string offset;
     std::set<std::string> reported;
+    Wait wait(context.env(), context.on("f") ? &api : nullptr, {.subject = "the access log"});
     while (true) {
+        wait.next_round();
         NL_TRY(
             const auto response,
             api.get({"job", job.id, "logs"}, {{"type", "access"}, {"offset", offset}})
@@ -174,7 +177,7 @@ Result<int> print_access_log(Context& context, Api& api) {
             return 0;
         }
         offset = log["Offset"].text();
-        context.env().sleep(milliseconds(log["Lines"].list().empty() ? 500 : 50));
+        wait.pace(milliseconds(log["Lines"].list().empty() ? 500 : 50));
     }
 }
 

@@ -2,7 +2,9 @@
 
 #include "cli/follow/failure.h"
 #include "cli/follow/monitor.h"
+#include "cli/follow/task_log.h"
 #include "cli/output/tables.h"
+#include "cli/requests/wait.h"
 #include "model/allocation/allocation.h"
 #include "model/runs/gang.h"
 #include "model/runs/run.h"
@@ -17,7 +19,7 @@ namespace nl::cli {
 namespace {
 
 /// A blocking read returns at least this often; then the job is looked at again.
-constexpr const char* kPatience = "2s";
+constexpr Duration kPatience = seconds(2);
 /// What a shell can be told.
 constexpr std::int64_t kExitCodeMax = 255;
 
@@ -95,7 +97,7 @@ public:
             return;
         }
         for (const char* kind : {"stdout", "stderr"}) {
-            const auto text = output(id, task, kind);
+            const auto text = read_task_log(api_, {id, task, kind});
             if (!text) {
                 context_.ui().warn(fmt::format(
                     "The {} of task {} could not be read: {}", kind, task, text.error().message
@@ -122,14 +124,6 @@ private:
         std::string kind;
         auto operator<=>(const Output&) const = default;
     };
-
-    Result<std::string> output(
-        const std::string& alloc, const std::string& task, const char* kind
-    ) {
-        return api_.get_text(
-            {"client", "fs", "logs", alloc}, {{"task", task}, {"type", kind}, {"plain", "true"}}
-        );
-    }
 
     void watch_task(const std::string& alloc, const std::string& task, Doc state) {
         const Value::List& events = state["Events"].list();
@@ -159,7 +153,7 @@ private:
         // The log goes on where it was. Once the next try runs nobody can tell where it began.
         if (waits) {
             for (const char* kind : {"stdout", "stderr"}) {
-                if (const auto text = output(alloc, task, kind)) {
+                if (const auto text = read_task_log(api_, {alloc, task, kind})) {
                     earlier_[{alloc, task, kind}] = text->size();
                 }
             }
@@ -196,22 +190,14 @@ Result<int> wait_for_result(
     Context& context, Api& api, const std::string& job_id, const std::string& evaluation_id
 ) {
     Run run(context, api, job_id);
-    std::uint64_t index = 0;
     Value allocations;
-    while (true) {
+    const WaitOptions options{.subject = "job " + job_id, .interval = kPatience};
+    for (Wait wait(context.env(), &api, options); wait.next_round();) {
         // The job first: what is read after its end is all there is.
         NL_TRY_OR(const Value job, api.get({"job", job_id}), "Error waiting for job");
         const bool ended = Doc(job)["Status"].text() == "dead";
-        NL_TRY_OR(
-            Value answer,
-            api.get(
-                {"job", job_id, "allocations"},
-                ended ? Query{} : Query{{"index", fmt::format("{}", index)}, {"wait", kPatience}}
-            ),
-            "Error reading allocations"
-        );
-        index = api.last_index();
-        allocations = std::move(answer);
+        const ApiPath path{"job", job_id, "allocations"};
+        NL_TRY_OR(allocations, ended ? api.get(path) : wait.watch(path), "Error reading allocations");
         if (ended) {
             break;
         }

@@ -1,6 +1,7 @@
 #include "cli/runs/run_view.h"
 
 #include "cli/alloc/terminal.h"
+#include "cli/requests/wait.h"
 #include "cli/runs/run_tree.h"
 
 #include <algorithm>
@@ -11,11 +12,9 @@ namespace nl::cli {
 namespace {
 
 /// The wait time of each blocking query.
-constexpr const char* kWait = "60s";
+constexpr Duration kWait = seconds(5);
 /// A shorter wait on terminals keeps the elapsed times current.
-constexpr const char* kRedraw = "1s";
-/// Consecutive query failures to tolerate, for example during a leader election.
-constexpr int kFailuresMax = 20;
+constexpr Duration kRedraw = seconds(1);
 constexpr Duration kPause = milliseconds(500);
 /// A run this large changes constantly, and each query makes the servers send megabytes.
 constexpr std::size_t kManySteps = 1'000;
@@ -110,24 +109,17 @@ Result<int> follow_run(
     std::map<std::string, std::string> seen;
     const bool draws = context.env().out_is_terminal;
     std::size_t drawn = 0;
-    std::string index = "0";
-    int failures = 0;
+    Wait wait(context.env(), &api, {.subject = "the run", .interval = draws ? kRedraw : kWait});
     while (true) {
-        Query query{{"index", index}, {"wait", draws ? kRedraw : kWait}};
+        wait.next_round();
+        Query query;
         if (version) {
             query.emplace_back("version", fmt::format("{}", *version));
         }
-        const auto response = api.get({"job", job, "run"}, std::move(query));
-        if (!response) {
-            if (response.error().code == ErrorCode::NotFound || ++failures > kFailuresMax) {
-                return failure("Error reading the run: {}", response.error().message);
-            }
-            context.env().sleep(kPause);
-            continue;
-        }
-        failures = 0;
-        index = fmt::format("{}", api.last_index());
-        const Doc run(*response);
+        NL_TRY_OR(
+            const Value response, wait.watch({"job", job, "run"}, query), "Error reading the run"
+        );
+        const Doc run(response);
         if (draws) {
             drawn = draw(context, run, drawn);
         } else {
@@ -135,7 +127,7 @@ Result<int> follow_run(
         }
         if (run["ExitCode"].is_null()) {
             if (run["Steps"].list().size() >= kManySteps) {
-                context.env().sleep(kPause);
+                wait.pace(kPause);
             }
             continue;
         }

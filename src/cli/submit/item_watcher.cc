@@ -8,7 +8,9 @@ namespace {
 
 /// Long enough for an election, or for the only server to restart.
 constexpr Duration kItemsUnreachableMax = minutes(1);
-constexpr Duration kItemsRetryPause = milliseconds(500);
+/// An array's counts change with every item, and each read costs the servers time for every item.
+constexpr Duration kArrayRefreshPause = milliseconds(100);
+constexpr Duration kArrayRefreshPausePerItem = microseconds(100);
 constexpr Duration kQueueCheckInterval = seconds(1);
 /// How long a job may be unable to fit. One that has run gets time for its node to restart.
 constexpr Duration kUnableToFitMax = seconds(5);
@@ -52,38 +54,36 @@ ItemWatcher::ItemWatcher(
 )
     : context_(context), api_(api), job_(std::move(job)), report_(std::move(report)) {}
 
-Result<Value> ItemWatcher::read(const Query& query) {
-    std::optional<WallTime> failing_since;
-    while (true) {
-        Result<Value> items = api_.get({"job", job_, "items"}, query);
-        if (items) {
-            return items;
-        }
-        const ErrorCode code = items.error().code;
-        const WallTime now = context_.env().now();
-        if (code == ErrorCode::NotFound || code == ErrorCode::PermissionDenied ||
-            now - failing_since.value_or(now) > kItemsUnreachableMax) {
-            return failure("Error waiting for job \"{}\": {}", job_, items.error().message);
-        }
-        if (!failing_since) {
-            failing_since = now;
-            report_("Waiting up to a minute for the servers: " + items.error().message);
-        }
-        context_.env().sleep(kItemsRetryPause);
-    }
-}
-
 Result<Value> ItemWatcher::next() {
-    NL_TRY(
-        Value items, read({{"summary", "true"}, {"index", std::to_string(index_)}, {"wait", "1s"}})
+    if (!wait_) {
+        wait_.emplace(
+            context_.env(),
+            &api_,
+            WaitOptions{
+                .subject = "job " + job_, .interval = seconds(1), .outage = kItemsUnreachableMax
+            }
+        );
+    }
+    wait_->next_round();
+    NL_TRY_OR(
+        Value items,
+        wait_->watch({"job", job_, "items"}, {{"summary", "true"}}),
+        "Error waiting for job \"{}\"",
+        job_
     );
-    index_ = api_.last_index();
+    if (const std::int64_t total = Doc(items)["Total"].integer(); total > 1) {
+        // The last items are watched closely, so that the command returns soon after them.
+        const std::int64_t size = Doc(items)["Waiting"].integer() > 0 ? total : 0;
+        wait_->pace(std::max(kArrayRefreshPause, kArrayRefreshPausePerItem * size));
+    }
     NL_TRY_VOID(explain_wait(items));
     return items;
 }
 
 Result<Value> ItemWatcher::all() {
-    return read({});
+    NL_TRY_OR(Value items, api_.get({"job", job_, "items"}), "Error waiting for job \"{}\"", job_);
+    wait_.reset();
+    return items;
 }
 
 Result<Value> ItemWatcher::queue_entry() {
@@ -130,8 +130,8 @@ Result<void> ItemWatcher::explain_wait(Doc items) {
 }
 
 Result<void> ItemWatcher::check_placement() {
-    const WallTime deadline = context_.env().now() + kFirstDecisionTimeout;
-    while (context_.env().now() < deadline) {
+    const WaitOptions options{.timeout = kFirstDecisionTimeout, .interval = kFirstDecisionPause};
+    for (Wait wait(context_.env(), nullptr, options); wait.next_round();) {
         // The job is registered, so a token that cannot read it has nothing more to learn.
         NL_TRY(
             const Value items, api_.find_if_allowed({"job", job_, "items"}, {{"summary", "true"}})
@@ -146,7 +146,6 @@ Result<void> ItemWatcher::check_placement() {
         if (!entry.is_null()) {
             return {};
         }
-        context_.env().sleep(kFirstDecisionPause);
     }
     return {};
 }

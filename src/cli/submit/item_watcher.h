@@ -2,8 +2,8 @@
 // Follows the items of a job through GET /v1/job/ID/items, and explains why they wait.
 
 #include "cli/context.h"
+#include "cli/requests/wait.h"
 
-#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -33,7 +33,6 @@ public:
     Result<void> check_placement();
 
 private:
-    Result<Value> read(const Query& query);
     /// Returns the job's entry in the queue, or null.
     Result<Value> queue_entry();
     Result<void> explain_wait(Doc items);
@@ -42,7 +41,8 @@ private:
     Api& api_;
     const std::string job_;
     std::function<void(const std::string&)> report_;
-    std::uint64_t index_{};
+    /// Set by the first call of next().
+    std::optional<Wait> wait_;
     std::optional<WallTime> next_queue_check_;
     std::optional<WallTime> unable_since_;
     bool has_started_{};

@@ -3,17 +3,14 @@
 #include "base/strings.h"
 #include "cli/deploy/deploy_output.h"
 #include "cli/follow/failure.h"
+#include "cli/follow/log_relay.h"
 #include "cli/output/one_line.h"
 #include "cli/submit/item_watcher.h"
-#include "cli/submit/log_relay.h"
 #include "cli/submit/progress_bar.h"
 #include "cli/submit/result_collector.h"
 #include "compose/value_parsers.h"
 
-#include <unistd.h>
-
 #include <algorithm>
-#include <atomic>
 #include <csignal>
 #include <set>
 
@@ -26,43 +23,10 @@ constexpr int kSubmitExitStopped = 3;
 constexpr int kSubmitExitTimedOut = 124;
 constexpr int kSubmitExitBySignal = 128;
 constexpr std::int64_t kSubmitExitMax = 255;
-/// An array's counts change with every item, and each read costs the servers time for every item.
-constexpr Duration kArrayRefreshPause = milliseconds(100);
-constexpr Duration kArrayRefreshPausePerItem = microseconds(100);
 /// Each explained failure takes two requests.
 constexpr std::size_t kFailuresExplainedMax = 20;
 constexpr std::size_t kFailureTextWidth = 200;
-constexpr const char* kFailureLogBytes = "2000";
-
-/// While it exists, SIGINT prints the notice and ends the process, even during a request.
-class InterruptNotice {
-public:
-    explicit InterruptNotice(std::string notice) : notice_(std::move(notice)) {
-        current = &notice_;
-        before_ = std::signal(SIGINT, on_interrupt);
-        // A shell starts its background commands with the signal ignored.
-        if (before_ == SIG_IGN) {
-            std::signal(SIGINT, SIG_IGN);
-        }
-    }
-    ~InterruptNotice() { std::signal(SIGINT, before_); }
-    InterruptNotice(const InterruptNotice&) = delete;
-    InterruptNotice& operator=(const InterruptNotice&) = delete;
-
-private:
-    static void on_interrupt(int number) {
-        const std::string* notice = current;
-        [[maybe_unused]] const ssize_t written =
-            ::write(STDERR_FILENO, notice->data(), notice->size());
-        // A shell leaves its loop only if the command dies from the signal.
-        std::signal(number, SIG_DFL);
-        std::raise(number);
-    }
-
-    static inline std::atomic<const std::string*> current{nullptr};
-    const std::string notice_;
-    void (*before_)(int){};
-};
+constexpr std::int64_t kFailureLogBytes = 2000;
 
 /// Writes the commands that the user may want to run next.
 class NextCommands {
@@ -152,10 +116,6 @@ private:
             if (counts["Succeeded"].integer() > reused) {
                 results_.poll(counts["JobVersion"].integer());
             }
-            // The last items are watched closely, so that the command returns soon after them.
-            const std::int64_t size =
-                counts["Waiting"].integer() > 0 ? counts["Total"].integer() : 0;
-            context_.env().sleep(std::max(kArrayRefreshPause, kArrayRefreshPausePerItem * size));
         }
         NL_TRY(const Value response, watcher_.all());
         const Doc items(response);
@@ -270,7 +230,9 @@ private:
         }
         if (!relay_ || relay_alloc_ != alloc) {
             relay_.reset();
-            relay_ = std::make_unique<LogRelay>(context_, alloc, task_);
+            relay_ = std::make_unique<LogRelay>(
+                context_, api_.settings(), alloc, task_, context_.env().out
+            );
             relay_alloc_ = alloc;
         }
         if (has_exited) {
@@ -313,15 +275,10 @@ private:
     }
 
     std::string last_error_line(Doc item) {
-        const Query query{
-            {"task", task_},
-            {"type", "stderr"},
-            {"plain", "true"},
-            {"origin", "end"},
-            {"offset", kFailureLogBytes}
-        };
-        const auto text = api_.get_text({"client", "fs", "logs", item["AllocID"].text()}, query);
-        return text ? std::string(strings::trim(last_lines(*text, 1))) : "";
+        const TaskLog log{item["AllocID"].text(), task_, "stderr"};
+        return std::string(
+            strings::trim(last_lines(log_tail_for_display(api_, log, kFailureLogBytes), 1))
+        );
     }
 
     Duration time_limit() const { return {group_["MaxRunDuration"].integer()}; }

@@ -1,6 +1,7 @@
 #include "cli/var/var_follow.h"
 
 #include "cli/output/tables.h"
+#include "cli/requests/wait.h"
 
 #include <algorithm>
 #include <list>
@@ -200,21 +201,13 @@ public:
 
     /// Returns true when there is nothing more to wait for. Call it once per kVariablePoll.
     Result<bool> poll() {
-        const auto allocs = groups_.empty() ? Value() : api_.get({"job", id_, "allocations"});
-        if (!allocs) {
-            // A failed request, as during an election, is repeated.
-            failed_for_ = failed_for_ + kVariablePoll;
-            if (failed_for_ < kNodeAwaitedFor) {
-                return allocs.error().code == ErrorCode::PermissionDenied;
-            }
-            return failure(
-                "The variable is stored, but job \"{}\" cannot be followed: {}",
-                id_,
-                allocs.error().message
-            );
-        }
-        failed_for_ = {};
-        const ChangeProgress progress = progress_of_change(*allocs, groups_, index_);
+        NL_TRY_OR(
+            const Value allocs,
+            groups_.empty() ? Value() : api_.find_if_allowed({"job", id_, "allocations"}),
+            "The variable is stored, but job \"{}\" cannot be followed",
+            id_
+        );
+        const ChangeProgress progress = progress_of_change(allocs, groups_, index_);
         const bool is_open = progress.is_open && !progress.is_stale;
         if (!progress.failure.empty()) {
             return failed_change(context_, id_, progress);
@@ -223,7 +216,7 @@ public:
         if (!has_begun_ && !progress.has_live) {
             return true;
         }
-        NL_TRY_VOID(watch_nodes(*allocs));
+        NL_TRY_VOID(watch_nodes(allocs));
         if (is_open && !std::exchange(has_begun_, true)) {
             context_.ui().error(fmt::format("Starting job \"{}\" with the new value...", id_));
         }
@@ -318,7 +311,6 @@ private:
     bool has_begun_{false};
     bool has_warned_{false};
     Duration held_for_;
-    Duration failed_for_;
     /// The nodes that have answered since the write, and how long ago the last one did.
     std::set<std::string> reached_;
     Duration reached_for_;
@@ -384,7 +376,13 @@ Result<int> follow_variable_change(
     for (const Value& job : jobs) {
         followers.emplace_back(context, api, job, index);
     }
-    for (Duration waited; waited < kChangeFollowedFor; waited = waited + kVariablePoll) {
+    const WaitOptions options{
+        .subject = "the rollout",
+        .timeout = kChangeFollowedFor,
+        .interval = kVariablePoll,
+        .outage = kNodeAwaitedFor
+    };
+    for (Wait wait(context.env(), &api, options); wait.next_round();) {
         for (auto at = followers.begin(); at != followers.end();) {
             NL_TRY(const bool is_done, at->poll());
             at = is_done ? followers.erase(at) : std::next(at);
@@ -392,7 +390,6 @@ Result<int> follow_variable_change(
         if (followers.empty()) {
             return 0;
         }
-        context.env().sleep(kVariablePoll);
     }
     return failure(
         "The variable is stored, but not every allocation of job \"{0}\" has it after {1}. To see "

@@ -2,6 +2,7 @@
 #include "cli/backup/backup.h"
 #include "cli/context.h"
 #include "cli/objects.h"
+#include "cli/requests/wait.h"
 #include "cli/text_file.h"
 #include "cli/volume/csi.h"
 #include "hcl/body.h"
@@ -245,15 +246,15 @@ Result<int> follow_volume(Context& context, Api& api, Doc volume) {
     const std::string id = volume["ID"].text();
     const auto now = [&] { return context.time(context.env().now()); };
     context.line("==> {}: Monitoring volume \"{}\"...", now(), short_id(id, context.id_length()));
-    std::uint64_t index = 0;
+    Wait wait(context.env(), &api, {.subject = "the volume's creation", .interval = seconds(5)});
     while (true) {
+        wait.next_round();
         NL_TRY_OR(
             const Value answer,
-            api.get({"volume", "host", id}, {{"index", fmt::format("{}", index)}, {"wait", "5s"}}),
+            wait.watch({"volume", "host", id}),
             "==> {}",
             now()
         );
-        index = api.last_index();
         const std::string state = Doc(answer)["State"].text();
         if (state == "ready") {
             context.line(

@@ -3,10 +3,10 @@
 // task runs. After a broken connection, it continues where it was.
 
 #include "cli/context.h"
+#include "cli/follow/task_log.h"
 
 #include <array>
 #include <condition_variable>
-#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -16,8 +16,15 @@ namespace nl::cli {
 
 class LogRelay {
 public:
-    /// Starts a thread with its own connection for each stream.
-    LogRelay(const Context& context, std::string alloc, std::string task);
+    /// Starts a thread with its own connection for each stream, in the region and namespace of
+    /// `where`. `out` receives the standard output.
+    LogRelay(
+        const Context& context,
+        const ApiSettings& where,
+        const std::string& alloc,
+        const std::string& task,
+        LogSink out
+    );
     /// Abandons the output that has not been copied.
     ~LogRelay();
     LogRelay(const LogRelay&) = delete;
@@ -30,14 +37,9 @@ public:
 private:
     enum class Phase : unsigned char { Following, Finishing, Abandoned };
     struct Stream {
-        const char* type{};
+        LogCursor cursor;
+        LogSink sink;
         std::unique_ptr<Api> api{};
-        /// The number of the log file that is being copied, and the bytes copied from it.
-        std::int64_t file{};
-        std::int64_t offset{};
-        /// An offset in a request counts from the oldest file, so it is useless after a rotation.
-        bool has_rotated{};
-        bool has_gap{};
         Result<void> result{};
         std::thread thread{};
     };
@@ -46,11 +48,8 @@ private:
     /// Returns the phase, as soon as it is no longer Following or `time` has passed.
     Phase phase_within(Duration time);
     void relay(Stream& stream);
-    Result<void> copy(Stream& stream, Phase phase);
 
     const Context& context_;
-    const std::string alloc_;
-    const std::string task_;
     std::mutex mutex_;
     std::condition_variable changed_;
     Phase phase_{Phase::Following};
