@@ -1,5 +1,7 @@
 #include "cli/help.h"
 
+#include "base/strings.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -13,10 +15,36 @@ namespace {
 constexpr std::size_t kSynopsisColumn = 24;
 constexpr std::size_t kHelpWidth = 92;
 
-// The most frequently used commands are listed first.
-constexpr std::array<std::string_view, 11> kCommon{
-    "deploy", "install", "top", "doctor", "run", "stop", "status", "alloc", "job", "node", "agent"
+struct HelpSection {
+    /// The group whose help has the section; "" is the top level.
+    std::string_view group;
+    std::string_view title;
+    /// Separated by spaces. If empty, the section has the commands that no other one lists.
+    std::string_view words;
 };
+
+// A group without sections has one alphabetical list.
+constexpr auto kHelpSections = std::to_array<HelpSection>({
+    {"", "Common commands", "deploy install top doctor run stop status alloc job node agent"},
+    {"",
+     "Applications and their data",
+     "var volume service deployment queue explain eval scaling fmt ui"},
+    {"",
+     "The cluster",
+     "cluster server network operator system plugin monitor agent-info config uninstall"},
+    {"", "Access control", "user login logout acl namespace quota sentinel tls"},
+    {"", "Other commands", ""},
+    {"", "For the gRPC batch queue", "log"},
+    {"", "Not supported", "license recommendation"},
+    {"job", "Common commands", "run submit status logs restart scale stop start"},
+    {"job", "Job files", "init validate plan help import"},
+    {"job", "Updates and versions", "rollback revert promote cancel history deployments tag"},
+    {"job", "Batch work and workflows", "dispatch runs outputs again pause graph periodic backfill"
+    },
+    {"job", "Other commands", ""},
+    {"cluster", "Subcommands", ""},
+    {"cluster", "For the gRPC batch queue", "drain"},
+});
 
 constexpr auto kGroups = std::to_array<std::pair<std::string_view, std::string_view>>({
     {"acl", "Work with ACL tokens, policies and roles"},
@@ -267,16 +295,27 @@ std::string group_help(const Registry& registry, std::string_view path, std::str
                                                           : group_synopsis(full);
         out += fmt::format("    {:<{}}{}\n", word, kSynopsisColumn, synopsis);
     };
-    if (path.empty()) {
-        out += "Common commands:\n";
-        for (const std::string_view word : kCommon) {
-            add(std::string(word));
+    std::vector<HelpSection> sections;
+    std::vector<std::string> others = registry.next_words(path);
+    for (const HelpSection& section : kHelpSections) {
+        if (section.group == path) {
+            sections.push_back(section);
+            for (const std::string_view word : strings::split(section.words, " ")) {
+                std::erase(others, word);
+            }
         }
     }
-    out += path.empty() ? "\nOther commands:\n" : "Subcommands:\n";
-    for (const std::string& word : registry.next_words(path)) {
-        if (!path.empty() || std::ranges::find(kCommon, word) == kCommon.end()) {
-            add(word);
+    if (sections.empty()) {
+        sections.push_back({path, "Subcommands", ""});
+    }
+    for (const HelpSection& section : sections) {
+        out += fmt::format("{}{}:\n", &section == sections.data() ? "" : "\n", section.title);
+        if (section.words.empty()) {
+            std::ranges::for_each(others, add);
+            continue;
+        }
+        for (const std::string_view word : strings::split(section.words, " ")) {
+            add(std::string(word));
         }
     }
     out += fmt::format(

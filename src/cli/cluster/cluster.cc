@@ -118,7 +118,7 @@ void add_cluster_commands(Registry& registry) {
         .integer_flag("to", "The ID of the new leader.")
         .family(Family::BatchQueue);
 
-    registry.add("cluster drain", "Drain the node at the given address", run_cluster_drain)
+    registry.add("cluster drain", "Drain a node of the batch queue; for agents, use `node drain`", run_cluster_drain)
         .usage("[-a URL] [-o table|json]")
         .help(
             "Drains the node at the given address. The node finishes its running jobs, accepts no new ones, transfers leadership and continues to serve reads."
