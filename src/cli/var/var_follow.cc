@@ -1,5 +1,6 @@
 #include "cli/var/var_follow.h"
 
+#include "cli/follow/failure.h"
 #include "cli/output/tables.h"
 #include "cli/requests/wait.h"
 
@@ -110,7 +111,10 @@ void note_ended(ChangeProgress& progress, Doc alloc, std::int64_t index) {
     }
 }
 
-void note_progress(ChangeProgress& progress, Doc alloc, std::int64_t index) {
+void note_progress(ChangeProgress& progress, Doc alloc, const VariableChange& change) {
+    const std::int64_t index = change.index;
+    // After an old change, a new allocation may have any other reason.
+    const bool is_new = !change.age && alloc["CreateIndex"].integer() > index;
     const Doc rollout = alloc["Rollout"];
     const Doc replacement = alloc["Replacement"];
     const bool waits = !rollout["Waiting"].is_null();
@@ -135,22 +139,63 @@ void note_progress(ChangeProgress& progress, Doc alloc, std::int64_t index) {
         progress.failure = "an allocation is unhealthy: " + rollout["Why"].text();
         progress.failed_alloc = alloc["ID"].text();
     } else if (waits || replacement["Pending"].flag() ||
-               (!is_judged &&
-                (!rollout["Taken"].is_null() || alloc["CreateIndex"].integer() > index))) {
+               (!is_judged && (!rollout["Taken"].is_null() || is_new))) {
         progress.is_open = true;
         progress.is_moving |=
             !is_drained && (!waits || rollout["Turn"].text() == rollout["Waiting"].text());
     }
 }
 
+std::int64_t count_running(const Value& allocs, const std::string& group) {
+    return std::ranges::count_if(Doc(allocs).list(), [&](Doc alloc) {
+        return alloc["TaskGroup"].text() == group && is_live(alloc) &&
+               alloc["ClientStatus"].text() == "running";
+    });
+}
+
+/// Returns true if an allocation has taken the place of this one, which has ended.
+bool has_recovered(const Value& allocs, Doc ended) {
+    return std::ranges::any_of(Doc(allocs).list(), [&](Doc alloc) {
+        return alloc["Name"].text() == ended["Name"].text() && is_live(alloc) &&
+               alloc["ClientStatus"].text() == "running";
+    });
+}
+
+/// Returns what keeps a task of the allocation from rendering its templates, or "".
+std::string missing_input(Doc alloc) {
+    for (const auto& [name, task] : alloc["TaskStates"].map()) {
+        const Value::List& events = Doc(task)["Events"].list();
+        if (Doc(task)["State"].text() == "pending" && !events.empty() &&
+            Doc(events.back())["Type"].text() == "Template") {
+            return event_text(events.back());
+        }
+        for (const Doc event : events) {
+            if (Doc(task)["Failed"].flag() && event_text(event).contains("Template failed")) {
+                return event_text(event);
+            }
+        }
+    }
+    return "";
+}
+
 ChangeProgress progress_of_change(
-    const Value& allocs, const std::set<std::string>& groups, std::int64_t index
+    const Value& allocs, const std::set<std::string>& groups, const VariableChange& change
 ) {
     ChangeProgress progress;
-    for (const Value& item : Doc(allocs).list()) {
-        const Doc alloc(item);
-        if (groups.contains(alloc["TaskGroup"].text())) {
-            (is_live(alloc) ? note_progress : note_ended)(progress, alloc, index);
+    for (const Doc alloc : Doc(allocs).list()) {
+        if (!groups.contains(alloc["TaskGroup"].text())) {
+            continue;
+        }
+        const bool is_open = alloc["Replacement"]["Result"].text() == "open";
+        // Of the allocations that have ended since an old change, most say nothing about it.
+        const bool has_failed_with_it =
+            alloc["Replacement"]["Result"].text() == "failed" ||
+            (!alloc["Rollout"]["Taken"].is_null() && !alloc["Rollout"]["Healthy"].flag());
+        if (is_live(alloc)) {
+            note_progress(progress, alloc, change);
+        } else if (!change.age || is_open ||
+                   (has_failed_with_it && !has_recovered(allocs, alloc))) {
+            note_ended(progress, alloc, change.index);
         }
     }
     progress.is_open = progress.is_open || progress.awaits_result;
@@ -191,29 +236,32 @@ Result<bool> failed_change(
 /// Follows a change through the allocations of one job.
 class JobFollower {
 public:
-    JobFollower(Context& context, Api& api, Doc job, std::int64_t index)
+    JobFollower(Context& context, Api& api, Doc job, const VariableChange& change)
         : context_(context),
           api_(api),
           id_(job["ID"].text()),
-          index_(index),
+          change_(change),
           groups_(groups_with_rollouts(job)),
-          noticed_within_(kChangeNoticedWithin + longest_template_wait(job)) {}
+          noticed_within_(
+              kChangeNoticedWithin + longest_template_wait(job) -
+              std::max(change.age.value_or(Duration{}), Duration{})
+          ) {}
 
     /// Returns true when there is nothing more to wait for. Call it once per kVariablePoll.
     Result<bool> poll() {
         NL_TRY_OR(
             const Value allocs,
-            groups_.empty() ? Value() : api_.find_if_allowed({"job", id_, "allocations"}),
+            api_.find_if_allowed({"job", id_, "allocations"}),
             "The variable is stored, but job \"{}\" cannot be followed",
             id_
         );
-        const ChangeProgress progress = progress_of_change(allocs, groups_, index_);
+        const ChangeProgress progress = progress_of_change(allocs, groups_, change_);
         const bool is_open = progress.is_open && !progress.is_stale;
         if (!progress.failure.empty()) {
             return failed_change(context_, id_, progress);
         }
         NL_TRY_VOID(explain_wait(progress, is_open));
-        if (!has_begun_ && !progress.has_live) {
+        if (!has_begun_ && !progress.has_live && (!change_.is_strict || allocs.is_null())) {
             return true;
         }
         NL_TRY_VOID(watch_nodes(allocs));
@@ -221,8 +269,19 @@ public:
             context_.ui().error(fmt::format("Starting job \"{}\" with the new value...", id_));
         }
         const bool may_be_unnoticed = (!has_begun_ || was_away_) && reached_for_ < noticed_within_;
-        if (is_open || !progress.has_live || may_be_unnoticed) {
+        if (is_open || (has_begun_ && !progress.has_live) || may_be_unnoticed) {
             return false;
+        }
+        for (const std::string& group : groups_) {
+            if (change_.is_strict && count_running(allocs, group) == 0) {
+                NL_TRY(const bool is_final, judge_outage(allocs, group));
+                if (!is_final) {
+                    return false;
+                }
+            }
+        }
+        if (is_down_ || (change_.age && !has_begun_)) {
+            return true;
         }
         context_.ui().error(
             has_begun_ ? fmt::format("Job \"{}\" is healthy with the new value.", id_)
@@ -238,11 +297,54 @@ public:
     const std::string& id() const { return id_; }
 
 private:
+    /// Judges a group without a running instance. Returns false while one is starting. Errors: the
+    /// group is down.
+    Result<bool> judge_outage(const Value& allocs, const std::string& group) {
+        Doc newest;
+        for (const Doc alloc : Doc(allocs).list()) {
+            if (alloc["TaskGroup"].text() == group &&
+                alloc["CreateIndex"].integer() >= newest["CreateIndex"].integer()) {
+                newest = alloc;
+            }
+        }
+        // A step, such as a migration, is meant to end.
+        if (newest["ClientStatus"].text() == "complete" &&
+            newest["DesiredStatus"].text() == "run") {
+            return true;
+        }
+        // The next command of a script may set the item, and other groups may wait for this one.
+        for (const Doc alloc : Doc(allocs).list()) {
+            const bool is_current = is_live(alloc) || alloc["ID"].text() == newest["ID"].text();
+            if (const std::string missing = is_current ? missing_input(alloc) : "";
+                !missing.empty()) {
+                if (!std::exchange(is_down_, true)) {
+                    context_.ui().warn(fmt::format(
+                        "Job \"{}\" does not run yet ({}), so this command does not wait.",
+                        id_,
+                        missing
+                    ));
+                }
+                return true;
+            }
+        }
+        if (is_live(newest) && !first_failure(newest)) {
+            return false;
+        }
+        return failure(
+            "The variable is stored, but group \"{0}\" of job \"{1}\" has no running instance. To "
+            "see why: {2} job status {1}\nTo start a failed instance with this value: {2} job eval "
+            "-force-reschedule {1}",
+            group,
+            id_,
+            context_.program()
+        );
+    }
+
     /// Errors: the rollout cannot go on by itself.
     Result<void> explain_wait(const ChangeProgress& progress, bool is_open) {
         if (progress.has_stopped_first && !std::exchange(has_warned_, true)) {
             context_.ui().warn(
-                "No node has room for a successor, so the old allocation stops first."
+                "The old allocation stops first, because a successor cannot start beside it."
             );
         }
         const bool is_held = is_open && !progress.is_moving && !progress.awaits_result;
@@ -305,11 +407,12 @@ private:
     Context& context_;
     Api& api_;
     std::string id_;
-    std::int64_t index_;
+    const VariableChange& change_;
     std::set<std::string> groups_;
     Duration noticed_within_;
     bool has_begun_{false};
     bool has_warned_{false};
+    bool is_down_{false};
     Duration held_for_;
     /// The nodes that have answered since the write, and how long ago the last one did.
     std::set<std::string> reached_;
@@ -361,20 +464,31 @@ Result<Value::List> jobs_of_variable(Api& api, const std::string& path) {
 
 }  // namespace
 
-Result<int> follow_variable_change(
-    Context& context, Api& api, const std::string& path, std::int64_t index
-) {
-    if (context.on("detach")) {
+Result<int> follow_variable_change(Context& context, Api& api, const VariableChange& change) {
+    const auto skip = [&](std::string_view why) {
+        if (change.is_strict) {
+            context.error("Not waiting for any job, because {}.", why);
+        }
         return 0;
+    };
+    if (context.on("detach")) {
+        return skip("-detach is set");
     }
     std::list<JobFollower> followers;
     NL_TRY_OR(
         const Value::List jobs,
-        jobs_of_variable(api, path),
+        jobs_of_variable(api, change.path),
         "The variable is stored, but its jobs cannot be followed"
     );
     for (const Value& job : jobs) {
-        followers.emplace_back(context, api, job, index);
+        if (!groups_with_rollouts(job).empty()) {
+            followers.emplace_back(context, api, job, change);
+        }
+    }
+    if (followers.empty()) {
+        return skip(
+            "no running service that this token can see reads it with change_mode = \"rollout\""
+        );
     }
     const WaitOptions options{
         .subject = "the rollout",

@@ -4,15 +4,24 @@
 #include "cli/context.h"
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace nl::cli {
 
-/// Waits while allocations are replaced because the variable at `path` changed at `index`, unless
-/// -detach is set. Returns at once for a job without change_mode "rollout", and if the caller
-/// may not read the job. Errors: the new value made an allocation fail, or did not reach one.
-Result<int> follow_variable_change(
-    Context& context, Api& api, const std::string& path, std::int64_t index
-);
+struct VariableChange {
+    std::string path;
+    /// The variable's modify index.
+    std::int64_t index{};
+    /// Set if the command wrote nothing, because the variable got this value so long ago.
+    std::optional<Duration> age{};
+    /// Fails for a job that is down, and explains a return without waiting. `var put` does neither.
+    bool is_strict{};
+};
+
+/// Waits while allocations are replaced because of the change, unless -detach is set. Returns at
+/// once for a job without change_mode "rollout", and if the caller may not read the job. Errors:
+/// the value made an allocation fail, or did not reach one.
+Result<int> follow_variable_change(Context& context, Api& api, const VariableChange& change);
 
 }  // namespace nl::cli

@@ -283,7 +283,7 @@ Result<int> run_put(Context& context) {
             // Scripts that were written for Nomad expect it to return after the write.
             return 0;
         }
-        return follow_variable_change(context, *api, path, Doc(made)["ModifyIndex"].integer());
+        return follow_variable_change(context, *api, {path, Doc(made)["ModifyIndex"].integer()});
     }
     if (context.on("verbose")) {
         context.ui().error(done);
@@ -311,7 +311,11 @@ Result<int> change_items(
         // Writing the same items again would still wake every template that reads them.
         if (items == Doc(current)["Items"].map()) {
             context.line("Variable \"{}\" is unchanged", path);
-            return 0;
+            // A pipeline that repeats a failed command must fail again.
+            const Duration age = context.env().now() - read_time(Doc(current)["ModifyTime"]);
+            return follow_variable_change(
+                context, api, {path, Doc(current)["ModifyIndex"].integer(), age, true}
+            );
         }
         const auto written = api.put(
             variable_path(path),
@@ -326,7 +330,7 @@ Result<int> change_items(
                 Doc(*written)["ModifyIndex"].integer()
             );
             return follow_variable_change(
-                context, api, path, Doc(*written)["ModifyIndex"].integer()
+                context, api, {path, Doc(*written)["ModifyIndex"].integer(), std::nullopt, true}
             );
         }
         // The body of a conflict holds the variable's items, so it is never printed.
