@@ -88,7 +88,13 @@ public:
             }
         }
         finish_deployment();
-        assembly_.use_deployment(changes_, latest);
+        // An update that no node has room for must not be shown the previous version's success.
+        const bool is_stuck = failures_ > 0 && !goes_on_ && latest != nullptr &&
+                              latest->job_version != job_->version &&
+                              std::ranges::any_of(updates_, [](const auto& group) {
+                                  return !group.second.empty();
+                              });
+        assembly_.use_deployment(changes_, is_stuck ? nullptr : latest);
         assembly_.annotate(changes_);
         return assembly_.finish(placer_ ? &*placer_ : nullptr);
     }

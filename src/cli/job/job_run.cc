@@ -4,6 +4,7 @@
 #include "cli/follow/regions.h"
 #include "cli/job/job_changed.h"
 #include "cli/job/job_source.h"
+#include "cli/job/system_update.h"
 #include "cli/output/response_shape.h"
 #include "cli/output/page_link.h"
 #include "cli/runs/run_view.h"
@@ -100,8 +101,13 @@ Result<int> run_job_run(Context& context) {
         return 0;
     }
     show_page_link_above(context, *api, page, kPage);
-    return is_workflow(kept) ? follow_workflow(context, *api, kept, reply)
-                             : monitor_evaluation(context, *api, evaluation);
+    if (is_workflow(kept)) {
+        return follow_workflow(context, *api, kept, reply);
+    }
+    NL_TRY(const int code, monitor_evaluation(context, *api, evaluation));
+    return code == 0 && Doc(kept)["Type"].text() == "system"
+               ? check_system_update(context, *api, Doc(kept)["ID"].text(), evaluation)
+               : code;
 }
 
 }  // namespace

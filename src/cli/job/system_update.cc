@@ -1,0 +1,87 @@
+#include "cli/job/system_update.h"
+
+#include "cli/follow/monitor.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <set>
+
+namespace nl::cli {
+namespace {
+
+constexpr int kSystemJobUnplaced = 2;
+
+bool is_kept_running(Doc alloc) {
+    const std::string status = alloc["ClientStatus"].text();
+    return alloc["DesiredStatus"].text() == "run" && (status == "running" || status == "pending");
+}
+
+/// Returns the names of the ready, eligible nodes whose instance is older than `version`.
+Result<std::set<std::string>> outdated_nodes(
+    Api& api, Doc allocs, std::int64_t version, bool lacked_room
+) {
+    std::set<std::string> out;
+    for (const Doc alloc : allocs.list()) {
+        if (!is_kept_running(alloc) || alloc["JobVersion"].integer() >= version) {
+            continue;
+        }
+        NL_TRY(const Value found, api.find_if_allowed({"node", alloc["NodeID"].text()}));
+        const Doc node(found);
+        const bool takes_work =
+            node["Status"].text() == "ready" && node["SchedulingEligibility"].text() == "eligible";
+        // A token that may not read nodes has only the evaluations to go by.
+        if (node.is_null() ? lacked_room : takes_work) {
+            out.insert(alloc["NodeName"].text());
+        }
+    }
+    return out;
+}
+
+}  // namespace
+
+Result<int> check_system_update(
+    const Context& context, Api& api, const std::string& job, const std::string& evaluation
+) {
+    NL_TRY(const Value first, api.get({"evaluation", evaluation}));
+    NL_TRY(const Value evaluations, api.get({"job", job, "evaluations"}));
+    std::set<std::string> full_groups;
+    for (const Doc one : Doc(evaluations).list()) {
+        if (one["CreateIndex"].integer() < Doc(first)["CreateIndex"].integer()) {
+            continue;
+        }
+        // Without a deployment, a staggered update continues after the command.
+        if (one["Status"].text() == "pending" && one["TriggeredBy"].text() == "rolling-update") {
+            return 0;
+        }
+        for (const auto& [group, metric] : one["FailedTGAllocs"].map()) {
+            if (Doc(metric)["NodesExhausted"].integer() > 0) {
+                full_groups.insert(group);
+            }
+        }
+    }
+    NL_TRY(const Value stored, api.get({"job", job}));
+    NL_TRY(const Value allocs, api.get({"job", job, "allocations"}));
+    const std::int64_t version = Doc(stored)["Version"].integer();
+    NL_TRY(const auto nodes, outdated_nodes(api, allocs, version, !full_groups.empty()));
+    for (const Doc alloc : Doc(allocs).list()) {
+        if (is_kept_running(alloc)) {
+            full_groups.erase(alloc["TaskGroup"].text());
+        }
+    }
+    if (!nodes.empty()) {
+        context.error(
+            "These nodes have no room for version {}, and keep running an older one: {}",
+            version,
+            fmt::join(nodes, ", ")
+        );
+    } else if (!full_groups.empty()) {
+        context.error("No node has room for these groups: {}", fmt::join(full_groups, ", "));
+    } else {
+        return 0;
+    }
+    point_to_explanation(context, job);
+    return kSystemJobUnplaced;
+}
+
+}  // namespace nl::cli
