@@ -9,6 +9,7 @@
 #include "cli/submit/progress_bar.h"
 #include "cli/submit/result_collector.h"
 #include "compose/value_parsers.h"
+#include "model/runs/submitted.h"
 
 #include <algorithm>
 #include <csignal>
@@ -71,6 +72,7 @@ public:
           id_(Doc(submitted.job)["ID"].text()),
           group_(Doc(submitted.job)["TaskGroups"].at(0)),
           task_(group_["Tasks"].at(0)["Name"].text()),
+          is_submitted_(!Doc(submitted.job)["Meta"][model::kSubmittedMeta].is_null()),
           next_(context, submitted),
           bar_(context),
           watcher_(context, api, id_, [this](const std::string& line) { note(line); }),
@@ -97,6 +99,23 @@ private:
         print_progress(context_, line);
     }
 
+    /// Tells the servers that the user sees this failure, so that it alarms no operator.
+    void acknowledge_failure(Doc items) {
+        if (!is_submitted_ || items["Status"].text() != "failed") {
+            return;
+        }
+        const Value::Map event{
+            {"Target", Value::Map{{"Group", group_["Name"].text()}}},
+            {"Message", std::string(model::kFailureSeenMessage)}
+        };
+        const auto recorded = api_.put({"job", id_, "scale"}, {}, event);
+        if (!recorded && is_temporary(recorded.error())) {
+            note(
+                "The cluster may notify its operators of this failure: " + recorded.error().message
+            );
+        }
+    }
+
     Result<int> follow_array() {
         note("Waiting for " + id_ + ".");
         std::int64_t reused = 0;
@@ -119,6 +138,7 @@ private:
         }
         NL_TRY(const Value response, watcher_.all());
         const Doc items(response);
+        acknowledge_failure(items);
         bar_.clear();
         const bool has_results = collect(items);
         const std::int64_t succeeded = items["Succeeded"].integer();
@@ -171,6 +191,7 @@ private:
         }
         NL_TRY(const Value response, watcher_.all());
         const Doc items(response);
+        acknowledge_failure(items);
         const Doc item = items["Items"].at(0);
         const std::string outcome = item["Outcome"].text();
         if (item["StartTime"].integer() != 0 && outcome != "lost") {
@@ -302,6 +323,7 @@ private:
     const std::string id_;
     const Doc group_;
     const std::string task_;
+    const bool is_submitted_;
     const NextCommands next_;
     ProgressBar bar_;
     ItemWatcher watcher_;
