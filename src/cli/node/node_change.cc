@@ -248,6 +248,9 @@ Result<int> run_node_change_drain(Context& context) {
         return DrainMonitor(context, *api, id).follow();
     }
     const bool enable = context.on("enable");
+    if (enable) {
+        warn_of_pinned_jobs(context, *api, node);
+    }
     if (!context.on("self") && context.argument(0) != id && !context.on("yes")) {
         const auto code = context.declined(
             fmt::format(
@@ -260,9 +263,6 @@ Result<int> run_node_change_drain(Context& context) {
         if (code) {
             return *code;
         }
-    }
-    if (enable) {
-        warn_of_pinned_jobs(context, *api, node);
     }
     Value::Map meta = drain_meta(context, node);
     NL_TRY_VOID_OR(

@@ -155,12 +155,19 @@ void warn_of_pinned_jobs(const Context& context, Api& api, Doc node) {
             if (request["Type"].text() == "host" &&
                 !node["HostVolumes"][name]["ID"].text().empty()) {
                 warnings.insert(fmt::format(
-                    "Job \"{}\" has its data in the volume \"{}\" on this node. Move both with: {} "
-                    "volume move {}{} NODE",
+                    "Job \"{}\" has its data in the volume \"{}\" on this node, so the drain stops "
+                    "it last. To move both, which stops it briefly: {} volume move {}{} NODE",
                     job["ID"].text(),
                     name,
                     context.program(),
                     ns == "default" ? "" : "-namespace " + ns + " ",
+                    name
+                ));
+            } else if (request["Type"].text() == "host" && !request["ReadOnly"].flag()) {
+                warnings.insert(fmt::format(
+                    "Job \"{}\" uses this node's volume \"{}\". Unless another node has one of "
+                    "that name, the drain stops it last.",
+                    job["ID"].text(),
                     name
                 ));
             }
@@ -168,7 +175,8 @@ void warn_of_pinned_jobs(const Context& context, Api& api, Doc node) {
         if (const std::string name = pinning_docker_volume(job, group); !name.empty()) {
             warnings.insert(fmt::format(
                 "Job \"{}\" has its data in the Docker volume \"{}\" on this node, and cannot "
-                "leave. Generate its job file again and run it; `volume move` can then move it.",
+                "leave, so the drain stops it last. Generate its job file again and run it; "
+                "`volume move` can then move it.",
                 job["ID"].text(),
                 name
             ));

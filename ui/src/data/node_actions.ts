@@ -20,15 +20,36 @@ const DEADLINES: { name: string; text: string; deadline: number }[] = [
 const names = (nodes: Named[]): string =>
   nodes.length > 3 ? plural(nodes.length, 'node') : nodes.map((one) => one.Name).join(', ');
 
+interface NodeAllocation {
+  JobID: string;
+  TaskGroup: string;
+  ClientStatus: string;
+  Job?: { Type: string; TaskGroups: { Name: string; Volumes?: Record<string, { Type: string; ReadOnly: boolean }> }[] };
+}
+
+/** Returns the services that write to a host volume of these nodes, as far as they can be read. */
+async function jobsWithVolumes(nodes: Named[]): Promise<string[]> {
+  const lists = await Promise.all(
+    nodes.map((one) => api<NodeAllocation[]>(`/v1/node/${one.ID}/allocations`).catch(() => [])),
+  );
+  const pinned = lists.flat().filter(({ Job, TaskGroup, ClientStatus }) => {
+    const volumes = Object.values(Job?.TaskGroups.find((group) => group.Name === TaskGroup)?.Volumes ?? {});
+    const writes = volumes.some((volume) => volume.Type === 'host' && !volume.ReadOnly);
+    return writes && Job?.Type === 'service' && ClientStatus === 'running';
+  });
+  return [...new Set(pinned.map((one) => one.JobID))].sort();
+}
+
 /**
  * Confirms and starts a drain. System jobs stay by default, because log and metrics collectors are needed until the
  * end.
  */
 export async function drainNodes(nodes: Named[]): Promise<void> {
+  const pinned = await jobsWithVolumes(nodes);
+  const named = pinned.length > 0 ? ` These jobs have their data here: ${pinned.join(', ')}.` : '';
   const reply = await ask({
     title: `Drain ${names(nodes)}?`,
-    effect:
-      "Allocations migrate to other nodes according to their jobs' migrate settings. Any that remain at the deadline are stopped. A draining node receives no new allocations.",
+    effect: `Allocations migrate to other nodes according to their jobs' migrate settings. Those that no other node can run are stopped last, and any that remain at the deadline are stopped then.${named} A draining node receives no new allocations.`,
     action: 'Drain',
     options: [
       { name: 'system', text: 'Also stop system jobs' },
