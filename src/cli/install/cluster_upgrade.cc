@@ -3,6 +3,7 @@
 #include "base/strings.h"
 #include "cli/context.h"
 #include "crypto/hash.h"
+#include "drivers/processes/run_program.h"
 #include "install/agent_files.h"
 #include "install/paths.h"
 #include "io/files.h"
@@ -113,8 +114,17 @@ Result<std::vector<UpgradeTarget>> upgrade_targets(Api& api) {
 bool is_this_machine(const UpgradeTarget& target) {
     const std::string file =
         target.role == UpgradeTarget::Role::Node ? "/client/client-id" : "/server/id";
-    return ::geteuid() == 0 &&
-           install::read_first_line(install::kInstalledData + file) == target.id;
+    if (::geteuid() == 0) {
+        return install::read_first_line(install::kInstalledData + file) == target.id;
+    }
+    const std::string sudo = io::find_program("sudo");
+    if (sudo.empty() || !io::exists(install::kInstalledData)) {
+        return false;
+    }
+    const auto id = drivers::run_program(
+        {sudo, "-n", "cat", install::kInstalledData + file}, seconds(10), "", {}, true
+    );
+    return id && id->exit_code == 0 && strings::trim(id->output) == target.id;
 }
 
 /// Returns the command that runs `words` as root on the machine.
@@ -128,7 +138,9 @@ std::vector<std::string> command_for(
         }
     }
     if (destination.empty() && is_this_machine(target)) {
-        return words;
+        std::vector<std::string> local{"sh", "-c", kAsRootScript, "sh"};
+        local.insert(local.end(), words.begin(), words.end());
+        return local;
     }
     std::string line = fmt::format("sh -c '{}' sh", kAsRootScript);
     for (const std::string& word : words) {
@@ -230,9 +242,10 @@ Result<void> change_machines(Context& context, bool rolls_back) {
         if (!done) {
             return failure(
                 "stopped at {}: {}. The machines after it are unchanged. Run this command again to "
-                "continue",
+                "continue{}",
                 target.name,
-                done.error().message
+                done.error().message,
+                ::geteuid() == 0 ? "" : ", with sudo if that is this machine"
             );
         }
     }
@@ -251,6 +264,8 @@ Result<void> change_machines(Context& context, bool rolls_back) {
 
 Result<int> finalize_upgrade(Context& context) {
     NL_TRY(Api* const api, context.api());
+    constexpr std::int64_t kLevelOfSpares = 10;
+    const Value before = api->get_for_display({"operator", "upgrade"});
     const auto status = api->put({"operator", "upgrade", "finalize"});
     if (!status) {
         return failure(
@@ -264,6 +279,12 @@ Result<int> finalize_upgrade(Context& context) {
         "The cluster uses feature level {}, and the upgrade can no longer be rolled back",
         Doc(*status)["FeatureLevel"].integer()
     );
+    if (Doc(before)["FeatureLevel"].integer() < kLevelOfSpares) {
+        context.ui().warn(
+            "Jobs that were registered before now have no spare instances. Deploy or run those "
+            "with spare = true again."
+        );
+    }
     return 0;
 }
 
