@@ -10,7 +10,7 @@ Result<int> run_alloc_exec(Context& context) {
         return context.usage_error(flags.error().message);
     }
     NL_TRY(const auto api, context.api());
-    NL_TRY(const Value alloc, find_named_allocation(context, *api));
+    NL_TRY(const Value alloc, find_named_allocation(context, *api, context.text("task")));
     NL_TRY(const std::string task, choose_task(context, alloc, context.text("task")));
     const std::vector<std::string>& words = context.arguments();
     const Value::List command(words.begin() + 1, words.end());

@@ -185,7 +185,7 @@ Result<int> run_alloc_logs(Context& context) {
             return print_kept(context, *api, kept, named);
         }
     }
-    NL_TRY(const Value alloc, find_named_allocation(context, *api));
+    NL_TRY(const Value alloc, find_named_allocation(context, *api, named));
     NL_TRY(const std::string task, choose_task(context, alloc, named));
     Wish wish{.allocation = Doc(alloc)["ID"].text(), .task = task};
     wish.follow = context.on("f");

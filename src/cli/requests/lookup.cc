@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <set>
+#include <tuple>
 
 namespace nl::cli {
 
@@ -327,7 +328,7 @@ Result<Value> find_allocation(Context& context, Api& api, std::string_view typed
     return whole;
 }
 
-Result<Value> find_named_allocation(Context& context, Api& api) {
+Result<Value> find_named_allocation(Context& context, Api& api, const std::string& task) {
     if (!context.on("job")) {
         return find_allocation(context, api, context.argument(0));
     }
@@ -341,9 +342,10 @@ Result<Value> find_named_allocation(Context& context, Api& api) {
     );
     // A running allocation serves best; else the newest.
     const Value* best = nullptr;
-    const auto rank = [](const Value& alloc) {
+    const auto rank = [&](const Value& alloc) {
+        const bool has_task = group.empty() && Doc(alloc)["TaskStates"].map().contains(task);
         const bool running = Doc(alloc)["ClientStatus"].text() == "running";
-        return std::pair(running, Doc(alloc)["CreateIndex"].integer());
+        return std::tuple(has_task, running, Doc(alloc)["CreateIndex"].integer());
     };
     for (const Value& alloc : Doc(answer).list()) {
         if (!group.empty() && Doc(alloc)["TaskGroup"].text() != group) {

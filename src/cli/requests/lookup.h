@@ -53,7 +53,8 @@ Result<Value> find_by_id(
 /// The whole allocation, looked up by prefix.
 Result<Value> find_allocation(Context& context, Api& api, std::string_view typed);
 /// That of the first argument, or with -job one of that job (and of -group), a running one if any.
-Result<Value> find_named_allocation(Context& context, Api& api);
+/// Without -group, it prefers one that has the task.
+Result<Value> find_named_allocation(Context& context, Api& api, const std::string& task = "");
 /// The whole node; "" with `self` asks the agent for its own.
 Result<Value> find_node(
     Context& context, Api& api, std::string_view typed, std::string_view trouble = ""
