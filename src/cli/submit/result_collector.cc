@@ -4,6 +4,7 @@
 #include "cli/deploy/deploy_output.h"
 #include "cli/output/one_line.h"
 #include "cli/runs/output_download.h"
+#include "drivers/outputs/output_files.h"
 #include "model/runs/omitted_links.h"
 #include "model/runs/output.h"
 
@@ -28,7 +29,8 @@ std::string result_name(Doc file) {
 }
 
 bool is_result(Doc file) {
-    return file["Name"].text() != model::kOmittedLinks;
+    return file["Name"].text() != model::kOmittedLinks &&
+           file["Name"].text() != model::kOutputSummary;
 }
 
 }  // namespace
@@ -53,9 +55,7 @@ Result<ResultCollector::Listing> ResultCollector::list() {
             parse_integer(file["Run"].text()).value_or(-1),
             parse_integer(file["Copy"].text()).value_or(0)
         )];
-        if (file["Name"].text() != model::kOutputSummary) {
-            results.push_back(entry);
-        }
+        results.push_back(entry);
     }
     return out;
 }
@@ -109,19 +109,33 @@ Result<void> ResultCollector::note_omitted_links(Doc file) {
     return {};
 }
 
+Result<StringMap> ResultCollector::read_checksums(const Value::List& files) {
+    StringMap out;
+    for (const Doc file : files) {
+        if (file["Name"].text() == model::kOutputSummary) {
+            NL_TRY(const Value summary, api_.get({"job", job_, "outputs"}, query_of_output(file)));
+            for (const Doc one : Doc(summary)["Files"].list()) {
+                out[one["Name"].text()] = one["SHA256"].text();
+            }
+        }
+    }
+    return out;
+}
+
 Result<void> ResultCollector::download(
     std::int64_t index, const Value::List& files, bool keeps_existing
 ) {
     NL_TRY_VOID(claim_paths(index, files));
+    NL_TRY(StringMap checksums, keeps_existing ? read_checksums(files) : StringMap());
     for (const Doc file : files) {
-        if (!is_result(file)) {
+        if (file["Name"].text() == model::kOmittedLinks) {
             NL_TRY_VOID(note_omitted_links(file));
+        }
+        if (!is_result(file)) {
             continue;
         }
         const std::string path = path_of(index, result_name(file));
-        std::error_code error;
-        const auto size = static_cast<std::int64_t>(std::filesystem::file_size(path, error));
-        if (!keeps_existing || error || size != file["Size"].integer()) {
+        if (!keeps_existing || drivers::sha256_of_file(path) != checksums[file["Name"].text()]) {
             NL_TRY_VOID(download_output(api_, job_, file, path));
             written_.insert(path);
         }
@@ -153,7 +167,7 @@ std::vector<Doc> ResultCollector::download_remaining(const Value::List& items) {
     const Listing listing = listed.value_or(Listing());
     std::vector<std::pair<Doc, const Value::List*>> found;
     std::vector<Doc> missing;
-    has_failed_download_ = false;
+    has_failed_download_ = !listed;
     for (const Doc item : items) {
         const std::int64_t index = item["Index"].integer();
         if (item["Outcome"].text() != "succeeded" || complete_.contains(index)) {

@@ -36,6 +36,8 @@ private:
     Result<void> claim_paths(std::int64_t index, const Value::List& files);
     std::string path_of(std::int64_t index, const std::string& name) const;
     Result<void> note_omitted_links(Doc file);
+    /// Returns the SHA-256 of each of an item's results, by its stored name.
+    Result<StringMap> read_checksums(const Value::List& files);
     Result<void> download(std::int64_t index, const Value::List& files, bool keeps_existing);
     /// Returns the items whose results are missing.
     std::vector<Doc> download_remaining(const Value::List& items);
