@@ -29,10 +29,9 @@ interface NodeAllocation {
 
 /** Returns the services that write to a host volume of these nodes, as far as they can be read. */
 async function jobsWithVolumes(nodes: Named[]): Promise<string[]> {
-  const lists = await Promise.all(
-    nodes.map((one) => api<NodeAllocation[]>(`/v1/node/${one.ID}/allocations`).catch(() => [])),
-  );
-  const pinned = lists.flat().filter(({ Job, TaskGroup, ClientStatus }) => {
+  const reads = await Promise.allSettled(nodes.map((one) => api<NodeAllocation[]>(`/v1/node/${one.ID}/allocations`)));
+  const allocations = reads.flatMap((read) => (read.status === 'fulfilled' ? (read.value.body ?? []) : []));
+  const pinned = allocations.filter(({ Job, TaskGroup, ClientStatus }) => {
     const volumes = Object.values(Job?.TaskGroups.find((group) => group.Name === TaskGroup)?.Volumes ?? {});
     const writes = volumes.some((volume) => volume.Type === 'host' && !volume.ReadOnly);
     return writes && Job?.Type === 'service' && ClientStatus === 'running';

@@ -47,7 +47,7 @@ export function Backups({ name, namespace, node }: { name: string; namespace: st
   return (
     <Section
       title="Backups"
-      aside={data.Schedule ? `${describeCron(data.Schedule)}, ${data.TimeZone || 'UTC'}` : 'no schedule'}
+      aside={data.Schedule ? `${describeCron(data.Schedule)}, ${data.TimeZone || 'UTC'}` : 'no schedule of its own'}
       tools={
         data.RunningJobID ? (
           <a href={href(to.job(data.RunningJobID, namespace))}>Backup in progress</a>
