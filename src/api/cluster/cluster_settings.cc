@@ -33,7 +33,11 @@ Value::List settings_of_nodes(const Context& c, const ValueMap& sections) {
         const bool is_server = std::ranges::any_of(c.cluster.peers, [&](const Peer& peer) {
             return peer.name == node.name + "." + peer.region;
         });
-        const bool is_current = meta(kSettingsDigestMeta) == (is_server ? of_servers : of_nodes);
+        // A separate node may have the same host name as a server.
+        const bool may_be_separate = !is_server || meta("nomad_lite.server_id").empty();
+        const std::string digest = meta(kSettingsDigestMeta);
+        const bool is_current =
+            (is_server && digest == of_servers) || (may_be_separate && digest == of_nodes);
         const std::string problem = is_current ? meta(kSettingsProblemMeta) : "";
         const char* status = problem.empty() ? "applied" : "failed";
         if (node.status == model::NodeStatus::Down ||
