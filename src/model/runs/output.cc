@@ -19,7 +19,7 @@ constexpr std::string_view kSucceeded = "succeeded";
 
 /// Matches the entire name. Backtracking is limited, so the cost is bounded by the product of the
 /// two lengths.
-bool fits(std::string_view pattern, std::string_view name) {
+bool fits_as_written(std::string_view pattern, std::string_view name) {
     std::size_t p = 0;
     std::size_t n = 0;
     std::size_t star = std::string_view::npos;
@@ -54,6 +54,21 @@ bool fits(std::string_view pattern, std::string_view name) {
         ++p;
     }
     return p == pattern.size();
+}
+
+/// As in `fileset`, a component that is "**" may also match no directory at all. Each one doubles
+/// the cost, so only the first `optional_max` do.
+// NOLINTNEXTLINE(misc-no-recursion)
+bool fits(
+    std::string_view pattern, std::string_view name, std::size_t from = 0, int optional_max = 4
+) {
+    const std::size_t at = pattern.find("**/", from);
+    if (at == std::string_view::npos || optional_max == 0) {
+        return fits_as_written(pattern, name);
+    }
+    const bool is_component = at == 0 || pattern[at - 1] == '/';
+    return fits(pattern, name, at + 3, optional_max - 1) ||
+           (is_component && fits(std::string(pattern).erase(at, 3), name, at, optional_max - 1));
 }
 
 }  // namespace
