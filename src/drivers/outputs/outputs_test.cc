@@ -241,6 +241,8 @@ TEST(Outputs, PatternsMeanFilesAndFolders) {
     EXPECT_TRUE(model::output_matches("alloc/*.csv", "alloc/a.csv"));
     EXPECT_FALSE(model::output_matches("alloc/*.csv", "alloc/b/a.csv"));
     EXPECT_TRUE(model::output_matches("alloc/**/*.csv", "alloc/b/c/a.csv"));
+    EXPECT_TRUE(model::output_matches("**/b/**/*.csv", "b/a.csv"));
+    EXPECT_FALSE(model::output_matches("a**/b", "ab"));
     EXPECT_TRUE(model::output_matches("local/model", "local/model/w/1"));
     EXPECT_FALSE(model::output_matches("local/mod", "local/model"));
     EXPECT_TRUE(model::output_matches("fit/**", "fit/0/local/model"));

@@ -724,6 +724,39 @@ TEST_F(Queueing, ALostNodeRestartsTheGangWithoutUsingAnAttempt) {
     EXPECT_EQ(verdict("train").word, "finished");
 }
 
+TEST_F(Queueing, AStoppedChildCountsUntilItHasExited) {
+    cluster.add_node(node(2));
+    add_parent(1);
+    cluster.run_job(child("a", 1));
+    apply(state::commands::JobRegister{.job = child("b", 1)});
+    // Without an evaluation, nothing stops its allocation.
+    apply(state::commands::JobDeregister{.namespace_ = "default", .job_id = "a"});
+    cluster.advance(seconds(5));
+    EXPECT_EQ(started, Names{"a"});
+    end("a");
+    cluster.advance(seconds(1));
+    EXPECT_EQ(started, (Names{"a", "b"}));
+}
+
+TEST_F(Queueing, AnItemThatEndsOnAnIneligibleNodeFreesItsProperty) {
+    const model::Node first = node(2);
+    cluster.add_node(first);
+    model::Job array = job("array", 1, 2);
+    array.constraints.push_back(
+        {.l_target = "${node.datacenter}", .r_target = "1", .operand = "distinct_property"}
+    );
+    cluster.run_job(array);
+    cluster.add_node(node(2));
+    apply(state::commands::NodeEligibilityUpdate{
+        .node_id = first.id, .eligibility = model::NodeEligibility::Ineligible
+    });
+    cluster.advance(seconds(5));
+    ASSERT_EQ(starts("array"), 1);
+    end("array");
+    cluster.advance(seconds(1));
+    EXPECT_EQ(starts("array"), 2);
+}
+
 TEST_F(Queueing, APausedParentStartsNoChildren) {
     cluster.add_node(node(1));
     add_parent(0);

@@ -105,6 +105,28 @@ struct Plan {
     }
 };
 
+TEST(NotificationPlan, AResolutionAllowsOneMoreMessage) {
+    Plan p;
+    const auto next = [&p] {
+        p.passed = p.passed + seconds(2);
+        const Lines sent = p.take();
+        p.end();
+        return sent.size();
+    };
+    p.add("web");
+    EXPECT_EQ(next(), 1U);
+    Notice resolved;
+    resolved.namespace_ = "default";
+    resolved.job_id = "web";
+    resolved.is_resolved = resolved.is_of_condition = true;
+    p.plan.add(resolved, p.now(), p.wall());
+    EXPECT_EQ(next(), 1U);
+    p.add("web");
+    EXPECT_EQ(next(), 1U);
+    p.add("web");
+    EXPECT_EQ(next(), 0U);
+}
+
 TEST(NotificationPlan, RepeatedOnesBecomeOneMessage) {
     Plan p;
     p.add("web");

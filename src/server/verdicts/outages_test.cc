@@ -126,6 +126,13 @@ TEST_F(Outages, AServiceWithoutAnInstanceIsReportedOnceAndThenResolved) {
     );
 }
 
+TEST_F(Outages, AServiceWithoutAnInstanceRanksFirst) {
+    add_web();
+    world_.report(run_web(""), model::AllocClientStatus::Failed, true);
+    EXPECT_EQ(verdict().word, "failing");
+    EXPECT_EQ(verdict().rank, 0);
+}
+
 TEST_F(Outages, ANewLeaderReportsAnOutageAgainOrElseItsEnd) {
     const auto elect = [&] {
         StringMap items;

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 
 namespace nl::sim {
 namespace {
@@ -80,10 +81,29 @@ void GuaranteeChecker::record_deployment(
     }
 }
 
+bool GuaranteeChecker::is_on_a_disk(std::uint64_t write) {
+    return std::ranges::any_of(machines_.all() | std::views::values, [&](const Machine& machine) {
+        return std::ranges::count(machine.directories | std::views::values, write) > 0;
+    });
+}
+
+/// No run lasts a day, and no machine has less than 1 GiB free.
+void GuaranteeChecker::check_disks_left_behind(const state::Snapshot& snapshot) {
+    for (auto& [id, job] : jobs_) {
+        const auto deleted = std::erase_if(job.left_behind, [this](std::uint64_t write) {
+            return !is_on_a_disk(write);
+        });
+        if (deleted > 0 && snapshot.job("default", id) != nullptr) {
+            report_(id, "data lost: the only copy of a disk was deleted early");
+        }
+    }
+}
+
 void GuaranteeChecker::on_state(const state::Snapshot& snapshot) {
     for (const state::JobRow& row : snapshot.jobs()) {
         record_job(*row.job);
     }
+    check_disks_left_behind(snapshot);
     for (const model::Deployment& d : snapshot.deployments()) {
         record_deployment(snapshot, d);
     }
@@ -189,6 +209,9 @@ void GuaranteeChecker::check_data(const Uuid& id, const Alloc& alloc) {
         report_(alloc.job, fmt::format("data lost: {} lacks it, yet no node failed", short_id(id)));
     } else if (newest != 0) {
         owe_event_.insert(id);
+        if (alloc.has_sticky_disk) {
+            jobs_[alloc.job].left_behind.insert(newest);
+        }
     }
     found = newest = ++writes_;
 }

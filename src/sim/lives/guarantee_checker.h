@@ -63,10 +63,14 @@ private:
         bool has_fallback{false};
         /// By instance: the number of the newest write.
         std::map<std::uint32_t, std::uint64_t> last_write;
+        /// The writes that are only on disks which their instances have gone on without.
+        std::set<std::uint64_t> left_behind{};
     };
 
     void record_job(const model::Job& job);
     void record_deployment(const state::Snapshot& snapshot, const model::Deployment& d);
+    bool is_on_a_disk(std::uint64_t write);
+    void check_disks_left_behind(const state::Snapshot& snapshot);
     void check_version(const state::AllocView& alloc);
     void check_data_event(const state::AllocView& alloc);
     void check_one_writer(const Uuid& id, const Alloc& alloc);

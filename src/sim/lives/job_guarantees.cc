@@ -293,6 +293,13 @@ private:
     void collect_garbage() {
         trace("system gc");
         admin_.collect_garbage();
+        for (auto& [id, machine] : machines_.all()) {
+            if (machine.agent != nullptr) {
+                machines_.feed(
+                    machine, client::DiskRoom{.used = 95, .free_bytes = std::uint64_t{8} << 30}
+                );
+            }
+        }
         if (faults_.planted == PlantedBug::FailedVersionAfterGc) {
             state::commands::DeploymentDelete failed;
             const state::Snapshot snapshot = cluster().snapshot();
