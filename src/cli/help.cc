@@ -43,7 +43,7 @@ constexpr auto kHelpSections = std::to_array<HelpSection>({
     },
     {"job", "Other commands", ""},
     {"cluster", "Subcommands", ""},
-    {"cluster", "For the gRPC batch queue", "drain"},
+    {"cluster", "For the gRPC batch queue", "drain transfer-leader"},
 });
 
 constexpr auto kGroups = std::to_array<std::pair<std::string_view, std::string_view>>({
