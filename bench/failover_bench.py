@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures what a visitor on another machine notices when a machine of three dies. Needs root.
 
-usage: failover_bench.py PROGRAM [--cases follower,leader,pair] [--rounds 3] [--seconds 600]
+usage: failover_bench.py PROGRAM [--cases follower,leader,pair,shutdown] [--rounds 3] [--seconds 600]
 
 PROGRAM is the path of nomad-lite or of Nomad. Each machine is a network namespace with a server and a node, at their default settings. The
 link is cut before the processes are killed, because a machine without power closes no connections. One JSON line is printed for each sample.
@@ -9,6 +9,7 @@ link is cut before the processes are killed, because a machine without power clo
   follower, leader   The only instance runs on that machine. With nomad-lite, its group sets `disconnect.spare`, and the visitor calls the load
                      balancer of a surviving machine. Nomad has no load balancer, so its visitor calls the instance's port on both survivors.
   pair               One of two instances dies (nomad-lite only).
+  shutdown           As follower, but in the order of a shutdown: the agent stops, then the tasks, and a second later the network.
   overload           Nothing dies. For --seconds, every core has four busy loops, and packets take 100 ms each way and 1% are lost
                      (nomad-lite only). The result is the number of spare instances.
 """
@@ -43,6 +44,7 @@ VISIT_INTERVAL, VISIT_TIMEOUT = 0.1, 20
 OUTAGE_MAX = 420
 # The visits go on for this long after the site has answered again.
 AFTERMATH = 5
+NETWORK_OUTLASTS_TASKS = 1
 LINK_DELAY, LINK_LOSS = 0.1, 0.01
 BUSY_LOOPS_PER_CORE = 4
 SOL_PACKET, PACKET_VNET_HDR, ETH_P_ALL = 263, 15, 3
@@ -126,9 +128,17 @@ class Machines:
 
     def power_off(self, number: int) -> None:
         run("ip", "-n", self.hub, "link", "set", f"v{number}", "nomaster")
+        self.send_signal(number, signal.SIGKILL)
+
+    def send_signal(self, number: int, which: signal.Signals) -> None:
         for pid in subprocess.check_output(["ip", "netns", "pids", self.namespace(number)]).split():
             with contextlib.suppress(ProcessLookupError):
-                os.kill(int(pid), signal.SIGKILL)
+                os.kill(int(pid), which)
+
+    def shut_down(self, number: int) -> None:
+        self.cluster.clients[number - 1].terminate()
+        self.send_signal(number, signal.SIGTERM)
+        threading.Timer(NETWORK_OUTLASTS_TASKS, self.power_off, [number]).start()
 
     def degrade_link(self, number: int) -> None:
         """Sends the machine's packets through a delay line, since not every kernel has netem."""
@@ -184,7 +194,7 @@ def death(machines: Machines, case: str) -> dict[str, float]:
     until("the site", lambda: machines.visit(list(MACHINES) if machines.is_nomad else survivors)[0])
     # Nodes die at any point between two heartbeats.
     time.sleep(random.uniform(2, 7))
-    machines.power_off(victim)
+    (machines.shut_down if case == "shutdown" else machines.power_off)(victim)
     cut = time.monotonic()
     end = cut + OUTAGE_MAX
     with ThreadPoolExecutor(int(VISIT_TIMEOUT / VISIT_INTERVAL)) as pool:
@@ -217,11 +227,11 @@ def overload(machines: Machines, seconds: int) -> dict[str, float]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", type=os.path.abspath)
-    parser.add_argument("--cases", default="follower,leader,pair")
+    parser.add_argument("--cases", default="follower,leader,pair,shutdown")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=600, help="the length of the overload")
     options = parser.parse_args()
-    if unknown := set(options.cases.split(",")) - {"follower", "leader", "pair", "overload"}:
+    if unknown := set(options.cases.split(",")) - {"follower", "leader", "pair", "shutdown", "overload"}:
         parser.error(f"unknown case {', '.join(sorted(unknown))}")
     for case in options.cases.split(","):
         for _ in range(1 if case == "overload" else options.rounds):

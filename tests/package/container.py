@@ -43,8 +43,8 @@ def remove_groups(group):
     return True
 
 
-def boot(tree, *init):
-    """Boots a copy of `tree` and prints its console. Returns N when it prints "machine-ended N", or 1 if it exits without doing so."""
+def boot(tree, *init, on_line=lambda line: print(line, end="", flush=True)):
+    """Boots a copy of `tree` and passes on its console. Returns N when it prints "machine-ended N", or 1 if it exits without doing so."""
     with tempfile.TemporaryDirectory(prefix="nomad-lite-container.") as folder:
         root, console = Path(folder) / "root", Path(folder) / "console"
         run("cp", "-a", "--reflink=auto", str(tree), str(root))
@@ -65,7 +65,7 @@ def boot(tree, *init):
         try:
             with open(said, errors="replace", closefd=False) as lines:
                 while not (ended := re.match(r"machine-ended (\d+)", line := lines.readline())):
-                    print(line, end="", flush=True)
+                    on_line(line)
             return int(ended[1])
         finally:
             system.kill()

@@ -1,4 +1,5 @@
 """What commands print and return when no node has room for a successor. server/updates/full_cluster_test.cc covers the rules themselves."""
+import json
 import subprocess
 
 import pytest
@@ -50,9 +51,62 @@ def test_a_bad_secret_and_a_restart_end_with_the_way_back():
         refused = agent.cli("var", "set", "nomad/jobs/web", "WORD=bad", check=False)
         assert refused.returncode == 1
         assert "had to stop first" in refused.stderr and "job eval -force-reschedule web" in refused.stderr
-        agent.cli("var", "set", "nomad/jobs/web", "WORD=good")
+        for value in "bad", "good":
+            down = agent.cli("var", "set", "nomad/jobs/web", f"WORD={value}", check=False)
+            assert down.returncode == 1 and "The variable is stored" in down.stderr and "job eval -force-reschedule web" in down.stderr
         agent.cli("job", "eval", "-detach", "-force-reschedule", "web")
         agent.api().wait_allocs("web", running)
+        agent.cli("var", "set", "nomad/jobs/web", "WORD=good")
+        assert "Not waiting" in agent.cli("var", "set", "nomad/jobs/absent", "WORD=bad").stderr
+
+
+def test_a_secret_only_warns_while_another_is_missing():
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        templates = [word_from("nomad/jobs/web"), {**word_from("nomad/jobs/web/g"), "DestPath": "secrets/more"}]
+        agent.api().put("/v1/jobs", {"Job": service("web", 32, {"Templates": templates})})
+        agent.api().wait_allocs("web", lambda allocs: allocs[0]["TaskStates"]["t"]["Events"][-1]["Type"] == "Template")
+        assert "does not run yet" in agent.cli("var", "set", "nomad/jobs/web", "WORD=good").stderr
+        agent.cli("var", "set", "nomad/jobs/web/g", "WORD=good")
+        assert running(agent.api().get("/v1/job/web/allocations"))
+
+
+def test_a_restart_skips_the_canary_of_a_failed_version():
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        never = {"ReschedulePolicy": {"Attempts": 0, "Unlimited": False}}
+        deploy(agent.api(), service("web", 32, **never))
+        agent.api().put("/v1/jobs", {"Job": service("web", 32, {"Env": {"WORD": "bad"}}, **never)})
+        agent.api().wait_allocs("web", lambda allocs: any(a["ClientStatus"] == "failed" for a in allocs))
+        agent.cli("job", "cancel", "web")
+        assert agent.cli("job", "restart", "web").stdout.count("Restarting running tasks") == 1
+
+
+def test_a_system_job_that_a_node_cannot_update_exits_with_2(two_nodes):
+    def run(name, memory):
+        job = {**service(name, memory, Migrate=None, Update={"MinHealthyTime": S}), "Type": "system"}
+        return two_nodes.cli("job", "run", "-json", "-", input=json.dumps({"Job": job}), check=False)
+
+    assert run("agent", 100).returncode == 0
+    full = deploy(two_nodes.api(), service("filler", 850))["NodeName"]
+    partly = run("agent", 200)
+    assert partly.returncode == 2 and f"an older one: {full}" in partly.stderr
+    nowhere = run("agent", 2000)
+    assert nowhere.returncode == 2 and "completed successfully" not in nowhere.stdout
+    assert sorted(a["JobVersion"] for a in running(two_nodes.api().get("/v1/job/agent/allocations"))) == [0, 1]
+    assert run("other", 200).returncode == 0, "a node that never ran the job does not count"
+    assert run("huge", 2000).returncode == 2
+
+
+def test_a_cancelled_removal_leaves_the_node_as_it_was(two_nodes):
+    deploy(two_nodes.api(), service("other"))
+    node = deploy(two_nodes.api(), service("web"))
+    for flag, eligibility in ("-enable", "eligible"), ("-disable", "ineligible"):
+        two_nodes.cli("node", "eligibility", flag, node["NodeID"])
+        two_nodes.cli("node", "remove", "-yes", "-detach", node["NodeName"])
+        two_nodes.api().wait("the drain", f"/v1/node/{node['NodeID']}", lambda found: found["DrainStrategy"])
+        two_nodes.cli("node", "remove", "-cancel", node["NodeName"])
+        assert two_nodes.api().get(f"/v1/node/{node['NodeID']}")["SchedulingEligibility"] == eligibility
 
 
 def test_a_corrected_secret_does_not_wait_for_an_instance_that_stays_down():

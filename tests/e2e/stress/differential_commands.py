@@ -3,7 +3,8 @@
 
 It compares whether the command ends, its exit code, and the fewest instances that were in the catalog meanwhile. Where Nomad's command ends,
 ours must end with the same code. Where it does not, ours must end with 0. Ours must never serve with fewer instances,
-except that a restart takes exactly one instance out for its shutdown_delay.
+except that a restart takes exactly one instance out for its shutdown_delay. Every run also restarts a slow database, and
+the job that reads its address must not restart more often than on Nomad. An update of a system job that leaves a node behind ends with 2.
 --nomad may also name an earlier release of nomad-lite.
 """
 
@@ -25,6 +26,7 @@ ENDS_WITHIN = 60 * SLOWDOWN
 SHUTDOWN_DELAY = 6
 # A shorter gap in the catalog is the time that a process takes to start.
 SHORTEST_GAP = 4
+TEMPLATE_WAIT = 6
 OPERATIONS = ["alloc stop", "restart", "revert", "check", "drain", "pinned drain", "system update"]
 
 
@@ -64,6 +66,17 @@ class Trial:
   }}
 }}
 """
+
+
+def dependency(name, stop_time, has_check):
+    """Returns a database with a group service, and a job that reads its address."""
+    check = 'check {\n type = "tcp"\n interval = "1s"\n timeout = "1s"\n on_update = "ignore"\n}' if has_check else ""
+    service = f'network {{\n port "p" {{}}\n}}\nservice {{\n name = "{name}-db"\n provider = "nomad"\n port = "p"\n {check}\n}}'
+    template = f'template {{\n destination = "local/db"\n splay = "0s"\n data = "{{{{range nomadService `{name}-db`}}}}{{{{.Port}}}}{{{{end}}}}"\n}}'
+    return [f'job "{name}-{role}" {{\n group "g" {{\n update {{\n min_healthy_time = "1s"\n}}\n {of_group}\n task "t" {{\n driver = "raw_exec"\n'
+            f'kill_timeout = "20s"\n resources {{\n cpu = 20\n memory = 32\n}}\n {of_task}\n'
+            f'config {{\n command = "/bin/sh"\n args = ["-c", "{SERVE.replace("exit 0", f"sleep {pause}; exit 0")}"]\n}}\n}}\n}}\n}}\n'
+            for role, of_group, of_task, pause in (("db", service, "", stop_time), ("app", "", template, 0))]
 
 
 @dataclass
@@ -139,6 +152,20 @@ class Operator:
         self.clean()
         return outcome
 
+    def restarts_of_dependent(self, jobs, flags):
+        for job in jobs:
+            self.must("job", "run", "-", job=job)
+        self.must("job", "restart", "-yes", "-on-error=fail", *flags, "shop-db")
+
+        def restarts(job):
+            return sum(a["TaskStates"]["t"]["Restarts"] for a in self.side.get(f"job/{job}/allocations"))
+        self.side.wait("the database's restart", lambda: restarts("shop-db"))
+        # A template acts on a change within this time.
+        until(lambda: restarts("shop-app") > 1, TEMPLATE_WAIT)
+        count = restarts("shop-app")
+        self.clean()
+        return count
+
     def clean(self):
         for job in self.side.get("jobs"):
             self.side.send(f"job/{job['ID']}?no_shutdown_delay=true", None, "DELETE")
@@ -179,16 +206,21 @@ def main():
             # Nomad kills a task that it restarts at once. Ours leaves the catalog for its shutdown_delay first, one instance at a time.
             waits_unlisted = trial.operation == "restart" and trial.delay > 0
             serves_enough = ours.fewest == trial.count - 1 if waits_unlisted else ours.fewest >= floor
-            is_right = ours.code == (theirs.code or 0) and serves_enough
+            is_right = ours.code == (2 if trial.operation == "system update" else theirs.code or 0) and serves_enough
             faults += not is_right
             print(f"{'same' if is_right else 'DIFFERENT'}: {trial}: exit code {ours.code} with {ours.fewest} serving; "
                   f"Nomad: {theirs.code} with {theirs.fewest}", *([] if is_right else ["\n", ours.output, "\n", theirs.output]), flush=True)
+        jobs, flags = dependency("shop", rng.choice([2, 8]), rng.random() < 0.5), rng.choice([[], ["-all-tasks"], ["-task=t"]])
+        with ThreadPoolExecutor() as pool:
+            ours, theirs = pool.map(lambda operator: operator.restarts_of_dependent(jobs, flags), operators)
+        faults += ours > theirs
+        print(f"{'DIFFERENT' if ours > theirs else 'same'}: job restart {flags} restarted the dependent job {ours} times; Nomad: {theirs}")
     finally:
         # This reaches only the processes of the private PID namespace, which keep the cgroups in use.
         assert os.getppid() == 1
         os.kill(-1, 9)
         until(lambda: remove_cgroups(cgroup) or not list(Path("/sys/fs/cgroup").glob(f"*/{cgroup}")), 5)
-    print(f"{'FAIL' if faults else 'PASS'}: {options.rounds} commands, {faults} different")
+    print(f"{'FAIL' if faults else 'PASS'}: {options.rounds + 1} commands, {faults} different")
     return 1 if faults else 0
 
 

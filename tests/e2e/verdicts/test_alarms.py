@@ -1,0 +1,46 @@
+"""What needs an operator, and what does not."""
+import json
+import subprocess
+
+from harness import BINARY, DEADLINE, Cluster, until
+from marks import needs_exec
+
+RECEIVER = 'notify "%s" {\n type = "command"\n command = ["/bin/sh", "-c", "%s"]\n}\n'
+
+
+def problems(agent):
+    return {one["ID"]: one["Verdict"]["Cause"] for one in agent.api().get("/v1/overview")["Problems"] or []}
+
+
+def test_only_a_failure_that_nobody_saw_is_notified_and_a_broken_receiver_is_a_problem(tmp_path):
+    messages, repaired, gate = tmp_path / "messages", tmp_path / "repaired", tmp_path / "gate"
+    messages.touch()
+    with Cluster() as cluster:
+        agent = cluster.ready(RECEIVER % ("ops", f"cat >> {messages}") + RECEIVER % ("broken", f"cat; test -e {repaired}"))
+        submit = ["job", "submit", "-address", "http://" + agent.addresses()["http"], "-driver=raw_exec"]
+        assert agent.cli(*submit, "-wait", "exit 7", check=False).returncode == 7
+        assert agent.cli(*submit, "-wait", "-each", str(messages), "exit 7 {}", check=False).returncode == 1
+        detached = agent.cli(*submit, "false").stdout.strip()
+        with subprocess.Popen([BINARY, *submit, "-wait", f"until [ -e {gate} ]; do sleep 0.1; done; false"]) as command:
+            abandoned = agent.api().wait("the job", "/v1/jobs?prefix=until", lambda jobs: jobs[0]["ID"])
+            command.kill()
+        gate.touch()
+        until("both notifications", lambda: abandoned in messages.read_text() and detached in messages.read_text(), 2 * DEADLINE)
+        until("the receiver's condition", lambda: "notify/broken" in problems(agent))
+        seen = [job["ID"] for job in agent.api().get("/v1/jobs?prefix=exit")]
+        assert len(seen) == 2 and not any(job in messages.read_text() + json.dumps(problems(agent)) for job in seen)
+        repaired.touch()
+        agent.cli("operator", "notify", "test")
+        until("the condition's end", lambda: "notify/broken" not in problems(agent))
+
+
+@needs_exec
+def test_a_full_volume_disk_is_a_problem():
+    with Cluster() as cluster:
+        volumes = f"{cluster.folder}/volumes"
+        subprocess.run(["mount", "--mkdir", "-t", "tmpfs", "-o", "size=1m", "tmpfs", volumes], check=True)
+        subprocess.run(["fallocate", "-l", "1m", f"{volumes}/filler"], check=True)
+        agent = cluster.ready(client=f'host_volumes_dir = "{volumes}"\n')
+        until("the condition", lambda: "volume-disk-full" in problems(agent).values())
+        subprocess.run(["rm", f"{volumes}/filler"], check=True)
+        until("its end", lambda: "volume-disk-full" not in problems(agent).values())

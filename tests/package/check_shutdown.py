@@ -1,0 +1,58 @@
+#!/usr/bin/env python3
+"""Shuts down a machine with a deployed site and program under real systemd, in namespaces. Each must end within five seconds of its last task.
+
+usage: sudo check_shutdown.py STATIC_PROGRAM [ROUNDS]
+"""
+import shutil
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+import container
+from check_package import run
+from check_systemd import UNIT, make_bootable
+
+SECONDS_MAX = 5
+# Both tasks exit when they get SIGTERM, so the time from the command is an upper bound for that from the last task.
+CHECK = r"""#!/bin/bash
+set -eu
+trap 'echo machine-ended 2' ERR
+mkdir -p /etc/nomad.d site app
+echo 'client { options = { "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean" } }' > /etc/nomad.d/test.hcl
+./nomad-lite install
+echo Hello | tee site/index.html > app/page
+./nomad-lite deploy site
+./nomad-lite deploy -run 'python3 -m http.server $PORT' app
+echo shutting-down
+systemctl --no-block poweroff
+"""
+
+
+def seconds_to_shut_down(tree):
+    lines = []
+    container.boot(tree, "/sbin/init", "--show-status=false", on_line=lambda line: lines.append((line, time.monotonic())))
+    started = [at for line, at in lines if line.startswith("shutting-down")]
+    assert started, "".join(line for line, _ in lines)
+    return lines[-1][1] - started[0]
+
+
+def main():
+    if len(sys.argv) not in (2, 3):
+        sys.exit(__doc__)
+    with tempfile.TemporaryDirectory(prefix="nomad-lite-shutdown.") as directory:
+        tree = Path(directory, "root")
+        run("cp", "-a", str(make_bootable()), str(tree))
+        run("apt-get", "install", "-y", "--no-install-recommends", "runc", root=tree)
+        shutil.copy(sys.argv[1], tree / "root/nomad-lite")
+        (tree / "root/check").write_text(CHECK)
+        (tree / "root/check").chmod(0o755)
+        (tree / "etc/systemd/system/check.service").write_text(UNIT)
+        run("systemctl", "enable", "check.service", root=tree)
+        times = [seconds_to_shut_down(tree) for _ in range(int(sys.argv[2]) if sys.argv[2:] else 10)]
+    print("seconds:", *(f"{seconds:.1f}" for seconds in times))
+    return int(max(times) > SECONDS_MAX)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
