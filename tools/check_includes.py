@@ -17,8 +17,8 @@ import sys
 # Bottom to top: (module, kind). A module may include any module above it in this list, with the exceptions below.
 MODULES = [
     ("base", "pure"), ("crypto", "pure"), ("env", "pure"), ("hcl", "pure"), ("expr", "pure"), ("sentinel", "pure"), ("routing", "pure"),
-    ("model", "pure"), ("overlay", "pure"), ("wire", "pure"), ("jobspec", "pure"), ("compose", "pure"), ("detect", "pure"), ("policy", "pure"),
-    ("audit", "pure"), ("request", "pure"), ("protocol", "pure"), ("dns", "pure"), ("acme", "pure"),
+    ("model", "pure"), ("overlay", "pure"), ("wire", "pure"), ("jobspec", "pure"), ("compose", "pure"), ("detect", "pure"), ("release", "pure"),
+    ("policy", "pure"), ("audit", "pure"), ("request", "pure"), ("protocol", "pure"), ("dns", "pure"), ("acme", "pure"),
     ("raft", "pure"), ("state", "pure"), ("sched", "pure"), ("storage", "pure"), ("fakes", "test"), ("server", "pure"), ("client", "pure"), ("api", "pure"),
     ("io", "os"), ("balancer", "os"), ("telemetry", "os"), ("supervisor", "os"), ("drivers", "os"), ("agent", "os"), ("backup", "os"),
     ("install", "os"), ("cli", "os"), ("sim", "test"),

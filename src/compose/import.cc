@@ -9,6 +9,7 @@
 #include "compose/services/order.h"
 #include "compose/services/service.h"
 #include "compose/services/spread.h"
+#include "compose/value_parsers.h"
 #include "compose/web_port.h"
 #include "jobspec/capabilities.h"
 
@@ -161,6 +162,24 @@ std::string describe_builds(const Draft& draft, const std::vector<Step>& steps, 
     }
     variables.insert(variables.end(), draft.file_variables.begin(), draft.file_variables.end());
     return image_variables_text(variables);
+}
+
+void describe_dependencies(const std::vector<Step>& steps, Import& out) {
+    for (const Step& step : steps) {
+        out.service_names.insert(step.service->name);
+        if (step.ends) {
+            out.finite_services.insert(step.service->name);
+        }
+        const Node* dependencies = step.service->find("depends_on");
+        if (dependencies == nullptr) {
+            continue;
+        }
+        for (const Node& one : dependencies->items) {
+            if (is_true(one.find("restart"))) {
+                out.restarts_with[step.service->name].push_back(one.name);
+            }
+        }
+    }
 }
 
 /// Adds a note about the node settings that the job requires.
@@ -411,6 +430,8 @@ Result<Import> import_project(const Request& request, const World& world) {
     Import out{project.name, "", notes.lines(project.sources), draft.secrets};
     out.node_paths = draft.node_paths;
     out.missing_paths = draft.missing_paths;
+    out.has_separate_groups = draft.spread;
+    describe_dependencies(steps, out);
     const std::string head = request.deploy ? describe_builds(draft, steps, out) : "";
     NL_TRY(out.job, formatted_job_file(head + file.str(), project.sources.front().name));
     return out;

@@ -5,7 +5,9 @@
 #include "base/error.h"
 #include "compose/reading/project.h"
 
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -45,6 +47,7 @@ struct NodePath {
     /// The same path in the working directory; empty if it is not given relative to the project.
     std::string local;
     bool is_writable{};
+    std::string service{};
 };
 
 struct Import {
@@ -63,6 +66,12 @@ struct Import {
     std::vector<NodePath> node_paths{};
     /// The mounted paths of the project that do not exist.
     std::vector<std::string> missing_paths{};
+    /// The services that run, and those of them that run to completion.
+    std::set<std::string> service_names{};
+    std::set<std::string> finite_services{};
+    /// For each service, those that it depends on with `restart: true`.
+    std::map<std::string, std::vector<std::string>> restarts_with{};
+    bool has_separate_groups{};
 };
 
 /// Converts a compose project to a job. Errors: NotFound, or InvalidArgument (`file:line: ...`) for

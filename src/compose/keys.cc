@@ -101,8 +101,7 @@ constexpr std::array kServiceKeys{
     Key{"depends_on.*.condition"},
     Key{"depends_on.*.required"},
     Key{"depends_on.*.restart",
-        "is ignored: a new job version restarts all containers, and alloc restart restarts only "
-        "the named one"},
+        "applies only when deploy changes that service, and not to job run or alloc restart"},
     Key{"deploy"},
     Key{"deploy.endpoint_mode", "is ignored: a service's name resolves to every replica", "dnsrr"},
     Key{"deploy.labels", "is ignored: use the service's labels instead"},

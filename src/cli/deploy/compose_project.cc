@@ -349,8 +349,9 @@ Result<void> convert_compose_project(
         options.separates_services =
             is_deployed ? network["Mode"].text() == "bridge" : options.has_private_network;
     }
-    const bool keeps_docker_resolver = options.separates_services && is_new_file && !is_deployed &&
-                                       names_docker_resolver(directory);
+    const bool names_resolver = options.separates_services && names_docker_resolver(directory);
+    const bool keeps_docker_resolver = names_resolver && !is_deployed;
+    project.lacks_docker_resolver = names_resolver && is_deployed;
     options.separates_services = options.separates_services && !keeps_docker_resolver;
     auto converted = run_conversion(context, directory, name, options, project);
     if (converted && keeps_docker_resolver) {
@@ -388,12 +389,18 @@ Result<void> complete_compose_project(
     const Context& context,
     Api& api,
     const std::string& directory,
-    const std::vector<std::string>& image_volumes,
+    const ImageVolumes& image_volumes,
     detect::DeployOptions& options,
     ComposeProject& project
 ) {
     detect::DeployOptions completed = options;
-    detect::append_missing(completed.image_volumes, image_volumes);
+    detect::append_missing(completed.image_volumes, image_volumes.unmounted);
+    std::erase_if(completed.image_volumes, [&](const std::string& entry) {
+        const std::size_t colon = entry.find(':');
+        const auto known = image_volumes.declared.find(entry.substr(0, colon));
+        return known != image_volumes.declared.end() &&
+               std::ranges::count(known->second, entry.substr(colon + 1)) == 0;
+    });
     NL_TRY_VOID(check_mounted_checkout(context, project.result.node_paths));
     NL_TRY(
         completed.node,

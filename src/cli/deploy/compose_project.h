@@ -40,6 +40,16 @@ struct ComposeProject {
     /// Names an input that earlier deployments had, and that neither the checkout nor the cluster
     /// has; empty if there is none.
     std::string missing_input{};
+    /// True if a deployed project has started to name Docker's resolver, which its groups lack.
+    bool lacks_docker_resolver{};
+};
+
+/// What the images of a project declare with VOLUME.
+struct ImageVolumes {
+    /// The paths of each service whose image is known.
+    Map<std::vector<std::string>> declared{};
+    /// Those at which the job mounts nothing so far, as SERVICE:PATH.
+    std::vector<std::string> unmounted{};
 };
 
 /// Returns the value for DeployOptions::compose_checksum, and the texts that it covers.
@@ -61,13 +71,13 @@ Result<void> convert_compose_project(
     ComposeProject& project
 );
 
-/// Converts the project again once its images are known. `image_volumes` has entries of the form
-/// SERVICE:PATH. Also chooses the node for mounted paths, and fails if none has the project's.
+/// Converts the project again once its images are known. Also chooses the node for mounted paths,
+/// and fails if none has the project's.
 Result<void> complete_compose_project(
     const Context& context,
     Api& api,
     const std::string& directory,
-    const std::vector<std::string>& image_volumes,
+    const ImageVolumes& image_volumes,
     detect::DeployOptions& options,
     ComposeProject& project
 );

@@ -10,11 +10,13 @@
 #include "cli/deploy/hook.h"
 #include "cli/deploy/image_tags.h"
 #include "cli/deploy/imported_values.h"
+#include "cli/deploy/job_adjustments.h"
 #include "cli/deploy/job_images.h"
 #include "cli/deploy/preview.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/project_mounts.h"
 #include "cli/deploy/provenance.h"
+#include "cli/deploy/release_facts.h"
 #include "cli/deploy/rollout.h"
 #include "cli/deploy/run_once.h"
 #include "cli/deploy/secrets.h"
@@ -83,27 +85,6 @@ std::string downtime_reason(Doc job) {
         }
     }
     return "";
-}
-
-/// Returns true if any of the tasks has a mount at `path`.
-bool mounts_path(const std::vector<Doc>& tasks, const std::string& path) {
-    std::vector<std::string> targets;
-    for (const Doc task : tasks) {
-        for (const Doc mount : task["VolumeMounts"].list()) {
-            targets.push_back(mount["Destination"].text());
-        }
-        for (const Doc mount : task["Config"]["mount"].list()) {
-            targets.push_back(mount["target"].text());
-        }
-        for (const Doc bind : task["Config"]["volumes"].list()) {
-            const std::string text = bind.text();
-            const auto parts = strings::split(text, ":");
-            targets.emplace_back(parts.size() > 1 ? parts[1] : "");
-        }
-    }
-    return std::ranges::any_of(targets, [&](const std::string& target) {
-        return strings::clean_path("/" + target) == path;
-    });
 }
 
 std::string first_check_type(Doc job) {
@@ -188,6 +169,7 @@ public:
         if (deployed) {
             return 0;
         }
+        warn_of_changed_services();
         context_.ui().error(
             deployed.error().message +
             (may_continue ? ". The deployment may still succeed. More: nomad-lite job status " + id_
@@ -491,19 +473,24 @@ private:
         variables.merge(image_placeholders(file_));
         NL_TRY(const Value job, read_job_file(variables));
         NL_TRY(resolved_, resolve_images(context_, api_, id_, job, before_));
-        std::vector<std::string> volumes;
+        ImageVolumes volumes;
         for (const Doc task : tasks_of_job(job)) {
             const std::string image = task["Config"]["image"].text();
-            const bool is_uploaded = project() != nullptr && image.starts_with(api::kImageHost);
-            detect::DockerfileInfo declared;
+            std::optional<std::vector<std::string>> paths;
             if (resolved_.contains(image)) {
-                declared.volumes = resolved_.at(image).volumes;
-            } else if (is_uploaded) {
-                NL_TRY(declared, inspect_image(api_, image));
+                paths = resolved_.at(image).volumes;
+            } else if (project() != nullptr && image.starts_with(api::kImageHost)) {
+                NL_TRY(const detect::DockerfileInfo declared, inspect_image(api_, image));
+                paths = declared.volumes;
             }
-            for (const std::string& path : declared.volumes) {
+            if (!paths) {
+                continue;
+            }
+            const std::string service = service_of_task(task["Name"].text());
+            volumes.declared[service] = *paths;
+            for (const std::string& path : *paths) {
                 if (!mounts_path({task}, path)) {
-                    volumes.push_back(service_of_task(task["Name"].text()) + ":" + path);
+                    volumes.unmounted.push_back(service + ":" + path);
                 }
             }
         }
@@ -513,12 +500,13 @@ private:
             return {};
         }
         // Pinning an image that already runs would by itself restart the job, and empty them.
-        for (const Doc task : volumes.empty() ? std::vector<Doc>() : tasks_of_job(before_)) {
+        for (const Doc task :
+             volumes.unmounted.empty() ? std::vector<Doc>() : tasks_of_job(before_)) {
             if (!driver_map_option(task, "labels").contains(drivers::kImageIdLabel)) {
                 resolved_.erase(task["Config"]["image"].text());
             }
         }
-        for (const std::string& volume : volumes) {
+        for (const std::string& volume : volumes.unmounted) {
             context_.ui().warn(fmt::format(
                 "An image has a VOLUME at which {} mounts nothing, so each update empties it: {}. "
                 "Add a volume with create = true and a volume_mount.",
@@ -531,8 +519,9 @@ private:
 
     /// The replicas of a service are the tasks SERVICE-1, SERVICE-2 and so on.
     std::string service_of_task(const std::string& task) const {
-        return file_.text.contains("task \"" + task + "\"") ? task
-                                                            : task.substr(0, task.rfind('-'));
+        const bool is_replica =
+            project() != nullptr && !project()->result.service_names.contains(task);
+        return is_replica ? task.substr(0, task.rfind('-')) : task;
     }
 
     /// Checks that nothing else uses the job's data, and uploads the directories that populate it.
@@ -547,6 +536,45 @@ private:
             NL_TRY_VOID(check_takeover(context_, api_, directory_, job, copied));
         }
         return pack_volume_files(context_, api_, directory_, job, before_, directories);
+    }
+
+    /// Every refusal comes from here or earlier, while no value, volume or job has changed.
+    Result<release::Plan> plan_project(Value job) {
+        if (project() == nullptr || Doc(job)["Type"].text_or("service") != "service") {
+            return release::Plan();
+        }
+        NL_TRY(const LocalValues local, or_empty_if_rejected(local_values()));
+        if (!local.items.empty()) {
+            NL_TRY(const StringMap stored, or_empty_if_rejected(read_job_secrets(api_, id_)));
+            NL_TRY(const auto values, release::plan_values(id_, stored, local, before_.is_null()));
+            mark_changed_values(job, {values}, before_);
+        } else {
+            mark_changed_values(job, {}, before_);
+        }
+        const ReleaseCandidate candidate{*project(), job, before_, !generated_};
+        NL_TRY(const auto facts, gather_release_facts(api_, candidate, context_.env().now()));
+        NL_TRY(release::Plan plan, release::plan_release(facts));
+        if (plan.is_new_version) {
+            NL_TRY(const auto room, gather_room_facts(api_, candidate, plan.adjustments));
+            release::fit_release(room, plan);
+        }
+        return plan;
+    }
+
+    void warn_of_moved_ports(const StringMap& preferred) {
+        if (preferred.empty()) {
+            return;
+        }
+        for (const auto& [group, node] : for_display(nodes_of_groups(api_, id_))) {
+            if (preferred.contains(group) && preferred.at(group) != node) {
+                context_.ui().warn(fmt::format(
+                    "The fixed ports of {} are on node {}, and not on {}.",
+                    group,
+                    node,
+                    preferred.at(group)
+                ));
+            }
+        }
     }
 
     Result<void> deploy(Doc draft, StringMap placeholders) {
@@ -586,10 +614,18 @@ private:
             warn_of_unmounted_volumes(job);
         }
         NL_TRY(job, as_deployed(std::move(job)));
+        NL_TRY(const release::Plan plan, plan_project(job));
+        for (const std::string& note : plan.notes) {
+            print_progress(context_, note);
+        }
+        job = with_adjustments(std::move(job), plan.adjustments);
         NL_TRY_VOID(store_secrets_if_allowed(job));
         mark_changed_values(job, values_, before_);
         NL_TRY_VOID(prepare(job));
         auto released = release(std::move(job), images);
+        if (released && plan.is_new_version && !before_.is_null()) {
+            warn_of_moved_ports(plan.adjustments.preferred_nodes);
+        }
         if (released || !registered_ || released.error().code != ErrorCode::Unimplemented ||
             !is_health_assumed()) {
             return released;
@@ -614,6 +650,9 @@ private:
         NL_TRY(Value job, read_job_file(images));
         label_with_commit(job, images, commit, before_);
         pin_images(job, resolved_);
+        if (detect::read_generation_record(file_.text)) {
+            NL_TRY_VOID(keep_scaled_counts(api_, job, before_));
+        }
         return job;
     }
 
@@ -716,6 +755,7 @@ private:
         }
         NL_TRY(Value stored, api_.get({"job", id_}));
         registered_ = {id_, Doc(stored)["Version"].integer(), Doc(reply)["EvalID"].text()};
+        registered_index_ = Doc(stored)["JobModifyIndex"].integer();
         return stored;
     }
 
@@ -796,6 +836,31 @@ private:
         return {};
     }
 
+    /// The groups of a project are updated side by side, so a failure can leave it with two
+    /// versions.
+    void warn_of_changed_services() {
+        if (!registered_ || before_.is_null() || is_released_ || project() == nullptr ||
+            !project()->result.has_separate_groups) {
+            return;
+        }
+        const Value allocs = api_.get_for_display({"job", id_, "allocations"});
+        std::set<std::string> changed;
+        for (const Doc alloc : Doc(allocs).list()) {
+            const bool is_new = alloc["JobVersion"].integer() == registered_->version &&
+                                alloc["CreateIndex"].integer() > registered_index_;
+            if (is_new && !alloc["DeploymentStatus"]["Canary"].flag()) {
+                changed.insert(alloc["TaskGroup"].text());
+            }
+        }
+        if (!changed.empty()) {
+            context_.ui().warn(fmt::format(
+                "Version {} has already started for these services: {}.",
+                registered_->version,
+                fmt::join(changed, ", ")
+            ));
+        }
+    }
+
     /// Returns a suffix for a failure message that states which version is still running.
     std::string running_version_note() {
         const Doc before(before_);
@@ -839,6 +904,7 @@ private:
     std::string running_check_;
     bool has_sent_job_{false};
     std::optional<DeployedVersion> registered_;
+    std::int64_t registered_index_{};
     /// The registered version's services are healthy, so it stays even if a last step fails.
     bool is_released_{false};
 };

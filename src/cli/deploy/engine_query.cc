@@ -44,6 +44,26 @@ std::vector<ConfiguredMount> configured_mounts(Doc job) {
     return out;
 }
 
+bool mounts_path(const std::vector<Doc>& tasks, const std::string& path) {
+    std::vector<std::string> targets;
+    for (const Doc task : tasks) {
+        for (const Doc mount : task["VolumeMounts"].list()) {
+            targets.push_back(mount["Destination"].text());
+        }
+        for (const Doc mount : task["Config"]["mount"].list()) {
+            targets.push_back(mount["target"].text());
+        }
+        for (const Doc bind : task["Config"]["volumes"].list()) {
+            const std::string text = bind.text();
+            const auto parts = strings::split(text, ":");
+            targets.emplace_back(parts.size() > 1 ? parts[1] : "");
+        }
+    }
+    return std::ranges::any_of(targets, [&](const std::string& target) {
+        return strings::clean_path("/" + target) == path;
+    });
+}
+
 Value::Map& member_object(Value& task, const char* key) {
     Value& member = (*task.as_map())[key];
     if (member.as_map() == nullptr) {
@@ -52,21 +72,22 @@ Value::Map& member_object(Value& task, const char* key) {
     return *member.as_map();
 }
 
-std::vector<Value*> mutable_tasks(Value& job) {
-    const auto objects = [](Value& parent, const char* key) {
-        std::vector<Value*> out;
-        if (!Doc(parent)[key].list().empty()) {
-            for (Value& item : *parent.as_map()->at(key).as_list()) {
-                if (item.as_map() != nullptr) {
-                    out.push_back(&item);
-                }
+std::vector<Value*> member_objects(Value& parent, const char* key) {
+    std::vector<Value*> out;
+    if (!Doc(parent)[key].list().empty()) {
+        for (Value& item : *parent.as_map()->at(key).as_list()) {
+            if (item.as_map() != nullptr) {
+                out.push_back(&item);
             }
         }
-        return out;
-    };
+    }
+    return out;
+}
+
+std::vector<Value*> mutable_tasks(Value& job) {
     std::vector<Value*> tasks;
-    for (Value* group : objects(job, "TaskGroups")) {
-        std::ranges::copy(objects(*group, "Tasks"), std::back_inserter(tasks));
+    for (Value* group : member_objects(job, "TaskGroups")) {
+        std::ranges::copy(member_objects(*group, "Tasks"), std::back_inserter(tasks));
     }
     return tasks;
 }

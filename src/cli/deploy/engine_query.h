@@ -23,9 +23,13 @@ struct ConfiguredMount {
 };
 /// Returns what the job's containers mount, apart from host volumes and the task's own files.
 std::vector<ConfiguredMount> configured_mounts(Doc job);
+/// Returns true if any of the tasks has a mount at `path`.
+bool mounts_path(const std::vector<Doc>& tasks, const std::string& path);
 
 /// Returns the task's entry under `key`, which is an object, for changes.
 Value::Map& member_object(Value& task, const char* key);
+/// Returns the objects in the list under `key`, for changes.
+std::vector<Value*> member_objects(Value& parent, const char* key);
 /// Returns the tasks of a job, for changes.
 std::vector<Value*> mutable_tasks(Value& job);
 

@@ -421,7 +421,7 @@ Result<void> complete_project(
     const Context& context,
     Api& api,
     const std::string& directory,
-    const std::vector<std::string>& image_volumes,
+    const ImageVolumes& image_volumes,
     GeneratedProject& project
 ) {
     if (!project.imported) {

@@ -90,8 +90,9 @@ ResolvedImage describe_choice(
     const std::string& name, Doc chosen, const std::vector<Doc>& nodes, Doc registered
 ) {
     ResolvedImage out{.reference = name};
+    std::vector<std::string>& volumes = out.volumes.emplace();
     for (const Doc path : chosen["Volumes"].list()) {
-        out.volumes.push_back(strings::clean_path("/" + path.text()));
+        volumes.push_back(strings::clean_path("/" + path.text()));
     }
     const std::string digest = registry_digest(name, chosen);
     bool was_copied = false;

@@ -4,6 +4,7 @@
 
 #include "cli/context.h"
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,8 +17,8 @@ struct ResolvedImage {
     std::string id{};
     /// The names of the nodes that have such an image; empty if every node has or can pull it.
     std::vector<std::string> nodes{};
-    /// The paths that the image declares with VOLUME.
-    std::vector<std::string> volumes{};
+    /// The paths that the image declares with VOLUME; nothing if no node has the image now.
+    std::optional<std::vector<std::string>> volumes{};
 };
 
 /// Looks up the images of the job's docker tasks on the nodes, and pulls those that none has.

@@ -1,100 +1,31 @@
 #include "cli/deploy/imported_values.h"
 
-#include "base/bytes.h"
 #include "base/strings.h"
 #include "cli/deploy/deploy_output.h"
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/provenance.h"
 #include "cli/deploy/secrets.h"
 #include "compose/env_secrets.h"
-#include "crypto/hash.h"
 #include "expr/capture_adapter.h"
 #include "io/files.h"
 
 #include <algorithm>
 #include <filesystem>
+#include <ranges>
 
 namespace nl::cli {
 namespace {
 
-/// The key of a task's `meta` that changes with the values that `deploy` imports for it.
+/// The key of a task's `meta` that changes with the values that `deploy` imports for it. It has the
+/// variable's index, and the names of the replaced items.
 constexpr const char* kValuesMeta = "deploy_values";
-constexpr std::size_t kValueHashBytes = 8;
-
-std::string hash_of_value(const std::string& value) {
-    return hex_encode(crypto::sha256(value).substr(0, kValueHashBytes));
-}
-
-/// Returns the hash of each item's last imported value, which is empty if it is not known.
-StringMap read_import_record(const StringMap& items) {
-    StringMap out;
-    if (const auto record = items.find(compose::kImportedItems); record != items.end()) {
-        for (const std::string_view entry : strings::split(record->second, " ")) {
-            if (const std::size_t sign = entry.rfind('='); sign != std::string_view::npos) {
-                out[std::string(entry.substr(0, sign))] = entry.substr(sign + 1);
-            }
-        }
-    }
-    return out;
-}
 
 bool reads_item(std::string_view text, const std::string& item) {
     return expr::contains_match(text, R"(\{\{ (with )?\.)" + item + R"((\.Value| \}\}))");
 }
 
-/// The outcome of an import for the user.
-struct ImportReport {
-    std::vector<std::string> stored;
-    std::vector<std::string> overridden;
-    std::vector<std::string> kept;
-};
-
-ValueImport merge_values(
-    const StringMap& stored, const LocalValues& local, bool is_new_job, ImportReport& report
-) {
-    ValueImport out{.before = stored, .after = stored};
-    StringMap record = read_import_record(stored);
-    if (record.empty() && !is_new_job) {
-        // Earlier releases did not record which values they imported, and which a user set. No task
-        // has received the unused ones so far.
-        for (const auto& [name, value] : stored) {
-            record[name] = "";
-        }
-    }
-    for (const std::string& name : local.declared) {
-        record.try_emplace(name);
-    }
-    for (const auto& [name, value] : local.items) {
-        const std::string last = std::exchange(record[name], hash_of_value(value));
-        const auto current = stored.find(name);
-        const bool exists = current != stored.end();
-        if (last == record[name] || (exists && current->second == value)) {
-            continue;
-        }
-        if (exists && last.empty()) {
-            report.kept.push_back(name);
-            continue;
-        }
-        if (exists && hash_of_value(current->second) != last) {
-            report.overridden.push_back(name);
-        }
-        if (!last.empty()) {
-            out.replaced.insert(name);
-        }
-        out.after[name] = value;
-        report.stored.push_back(name);
-    }
-    record[compose::kImportedItems] = "";
-    std::string text;
-    for (const auto& [name, hash] : record) {
-        text += fmt::format(" {}={}", name, hash);
-    }
-    out.after[compose::kImportedItems] = text;
-    return out;
-}
-
 void print_import_report(
-    const Context& context, const std::string& job, const ImportReport& report
+    const Context& context, const std::string& job, const ValueImport& report
 ) {
     if (!report.stored.empty()) {
         print_progress(
@@ -102,11 +33,6 @@ void print_import_report(
             fmt::format(
                 "Stored {} in the variable nomad/jobs/{}.", fmt::join(report.stored, ", "), job
             )
-        );
-    }
-    for (const std::string& name : report.overridden) {
-        context.ui().warn(
-            fmt::format("The new local value of {} replaces the one from var set.", name)
         );
     }
     for (const std::string& name : report.kept) {
@@ -151,19 +77,18 @@ Result<ValueImport> import_values(
     const LocalValues& local,
     bool is_new_job
 ) {
-    ValueImport out;
-    ImportReport report;
+    Result<release::ValuePlan> plan;
     const auto index = update_variable(api, "nomad/jobs/" + job, [&](const StringMap& items) {
-        report = {};
-        out = merge_values(items, local, is_new_job, report);
-        return out.after;
+        plan = release::plan_values(job, items, local, is_new_job);
+        return plan ? plan->after : items;
     });
+    NL_TRY_VOID(plan);
+    const ValueImport out{std::move(*plan), index.value_or(0)};
     // A token that may only read the variable can deploy as long as no value changes.
-    if (!index && (out.after.empty() || !report.stored.empty())) {
+    if (!index && (out.after.empty() || !out.stored.empty())) {
         return std::unexpected(index.error());
     }
-    out.index = index.value_or(0);
-    print_import_report(context, job, report);
+    print_import_report(context, job, out);
     return out;
 }
 
@@ -177,7 +102,7 @@ void mark_changed_values(Value& job, const ValueImport& values, Doc registered) 
         for (const Doc file : Doc(*task)["Templates"].list()) {
             const std::string text = file["EmbeddedTmpl"].text();
             if (std::ranges::any_of(values.replaced, std::bind_front(reads_item, text))) {
-                mark = std::to_string(values.index);
+                mark = fmt::format("{} {}", values.index, fmt::join(values.replaced, " "));
             }
         }
         if (!mark.empty()) {
@@ -220,6 +145,46 @@ void undo_value_import(
                   "Cannot restore the previous value of {}: {}", names, restored.error().message
               )
     );
+}
+
+void warn_of_newer_values(
+    const Context& context, Api& api, const std::string& job, std::int64_t version
+) {
+    const Value history = api.get_for_display({"job", job, "versions"});
+    const Value::List& versions = Doc(history)["Versions"].list();
+    const auto marks_of = [](Doc one) {
+        StringMap out;
+        for (const Doc task : tasks_of_job(one)) {
+            out[task["Name"].text()] = task["Meta"][kValuesMeta].text();
+        }
+        return out;
+    };
+    const auto target =
+        std::ranges::find(versions, version, [](Doc one) { return one["Version"].integer(); });
+    if (target == versions.end()) {
+        return;
+    }
+    StringMap old_marks = marks_of(*target);
+    std::set<std::string> names;
+    for (auto newer = versions.begin(); newer != target; ++newer) {
+        for (const auto& [task, mark] : marks_of(*newer)) {
+            if (!mark.empty() && mark != old_marks[task]) {
+                const auto words = strings::split(mark, " ");
+                for (const std::string_view name : words | std::views::drop(1)) {
+                    names.emplace(name);
+                }
+            }
+        }
+    }
+    if (!names.empty()) {
+        context.ui().warn(fmt::format(
+            "The values of {} that were deployed after version {} stay. To change one: nomad-lite "
+            "var set nomad/jobs/{} NAME=VALUE",
+            fmt::join(names, ", "),
+            version,
+            job
+        ));
+    }
 }
 
 }  // namespace nl::cli

@@ -1,9 +1,9 @@
 #pragma once
-// Keeps the job's variable in step with a compose project's env files and secrets. The variable
-// records what was last imported, so a local change applies, and a change by `var set` survives.
+// Reads a compose project's env files and secrets, and stores them as release/values.h plans.
 
 #include "cli/context.h"
 #include "compose/import.h"
+#include "release/values.h"
 
 #include <cstdint>
 #include <set>
@@ -12,21 +12,11 @@
 
 namespace nl::cli {
 
-struct ValueImport {
-    /// The variable's items before and after the import.
-    StringMap before{};
-    StringMap after{};
-    /// The items whose value was replaced.
-    std::set<std::string> replaced{};
+using release::LocalValues;
+
+struct ValueImport : release::ValuePlan {
     /// The variable's index after the import.
     std::int64_t index{};
-};
-
-struct LocalValues {
-    StringMap items{};
-    /// All items of the project, also those without a local value. Only their own services get
-    /// them.
-    std::set<std::string> declared{};
 };
 
 /// Returns the values of those `secrets` that the job file's `text` reads. A missing file has none.
@@ -50,6 +40,11 @@ void mark_changed_values(Value& job, const ValueImport& values, Doc registered);
 /// Gives the previous version its values back after a failed deployment.
 void undo_value_import(
     const Context& context, Api& api, const std::string& job, const ValueImport& values
+);
+
+/// Warns of the imported values that have changed since `version`, which a rollback leaves.
+void warn_of_newer_values(
+    const Context& context, Api& api, const std::string& job, std::int64_t version
 );
 
 }  // namespace nl::cli

@@ -322,7 +322,7 @@ private:
             return fail(
                 ErrorCode::ResourceExhausted,
                 "no node can run a new instance in addition to the {} that already run{} ({}): add "
-                "a node, or set canary = 0 in {}",
+                "a node, or remove canary and auto_promote in {}",
                 running->count,
                 running->count == 1 ? "s" : "",
                 why,

@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "cli/acl/policy_override.h"
 #include "cli/context.h"
+#include "cli/deploy/imported_values.h"
 #include "cli/follow/monitor.h"
 #include "cli/job/job_changed.h"
 #include "cli/output/page_link.h"
@@ -58,6 +59,7 @@ Result<int> run_revert(Context& context, Api& api) {
         "Error reverting job"
     );
     show_warnings(context, answer);
+    warn_of_newer_values(context, api, job.id, version);
     return follow(context, api, Doc(answer)["EvalID"].text());
 }
 

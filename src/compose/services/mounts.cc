@@ -459,7 +459,7 @@ private:
         }
         const std::string local = absolute(draft_.world, path);
         const std::string there = is_own ? path_on_node(path) : local;
-        draft_.node_paths.push_back({there, is_own ? local : "", !mount.read_only});
+        draft_.node_paths.push_back({there, is_own ? local : "", !mount.read_only, service_.name});
         draft_.needs.volumes = true;
         if (exposes_engine_socket(there, mount.read_only)) {
             draft_.needs.privileged = true;

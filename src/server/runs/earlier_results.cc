@@ -1,5 +1,6 @@
 #include "server/runs/earlier_results.h"
 
+#include "model/deploy_marks.h"
 #include "model/runs/output.h"
 #include "state/features.h"
 #include "state/queries/items.h"
@@ -35,13 +36,50 @@ bool may_be_same(const model::TaskGroup& before, const model::TaskGroup& after) 
     return a == after;
 }
 
+bool runs_once_per_release(const model::TaskGroup& group) {
+    return std::ranges::any_of(group.tasks, [](const model::Task& task) {
+        return task.meta.contains(model::kReleasedAtMeta);
+    });
+}
+
+/// `deploy` makes such a step differ in each release, so an equal one means a rollback. An old
+/// migration tool often fails on a newer schema.
+const model::RunStep* result_of_same_release(
+    const state::Snapshot& snapshot, const model::Job& job, const model::TaskGroup& group
+) {
+    const model::RunStep* result = nullptr;
+    bool is_deployed = false;
+    for (const model::Run& run : snapshot.runs_of_job(job.namespace_, job.id)) {
+        const auto version = snapshot.job_version(job.namespace_, job.id, run.job_version);
+        if (version == nullptr || run.job_create_index != job.create_index ||
+            run.job_version >= job.version) {
+            continue;
+        }
+        const auto same =
+            std::ranges::find(version->task_groups, group.name, &model::TaskGroup::name);
+        if (same == version->task_groups.end()) {
+            continue;
+        }
+        is_deployed = is_deployed || runs_once_per_release(*same);
+        const model::RunStep* step = snapshot.run_step(run.id, group.name);
+        if (step != nullptr && step->state == StepState::Succeeded && may_be_same(*same, group)) {
+            result = step;
+        }
+    }
+    return is_deployed ? result : nullptr;
+}
+
 }  // namespace
 
 const model::RunStep* earlier_result(
     const state::Snapshot& snapshot, const model::Job& job, const model::TaskGroup& group
 ) {
+    const model::RunStep* result =
+        job.type == "service" ? result_of_same_release(snapshot, job, group) : nullptr;
+    if (result != nullptr) {
+        return result;
+    }
     const model::Run* newest = nullptr;
-    const model::RunStep* result = nullptr;
     // Prefer an older result of a step that ran over one that was skipped.
     const auto ran = [](const model::RunStep& step) { return step.state != StepState::Skipped; };
     const auto is_earlier = [&](const model::Run& run) {

@@ -255,7 +255,7 @@ def test_failures_say_what_to_change_and_the_old_version_runs_on(world, tmp_path
         world.deploy(folder)
         assert last_line(world.deploy(write(folder, {"index.html": "two"}), code=2)) == (
             "no node can run a new instance in addition to the 2 that already run (distinct_hosts): add a node, "
-            f"or set canary = 0 in pair.nomad.hcl, line {line_of(job, 'canary')}. Version 0 is still running."
+            f"or remove canary and auto_promote in pair.nomad.hcl, line {line_of(job, 'canary')}. Version 0 is still running."
         )
 
     def another_architecture():

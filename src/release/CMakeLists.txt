@@ -1,0 +1,1 @@
+nl_module(release pure BRIEF_OPTIMISING DEPS base crypto compose)

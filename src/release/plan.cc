@@ -1,0 +1,111 @@
+#include "release/plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace nl::release {
+namespace {
+
+Result<void> plan_volume(const std::string& job, const AnonymousVolumeFacts& volume, Plan& plan) {
+    using State = AnonymousVolumeFacts::State;
+    if (volume.state == State::NoLongerDeclared && volume.has_files.value_or(true)) {
+        return fail(
+            ErrorCode::Conflict,
+            "neither the service {0} nor its image declares a volume at {1} any more, but the "
+            "volume {2} {3}. To keep them there, add \"{1}\" to the service's volumes. If the new "
+            "image keeps its data elsewhere, export the data first. To delete the files, run "
+            "nomad-lite job stop {4} and nomad-lite volume delete -type host {2}, and deploy again",
+            volume.task,
+            volume.path,
+            volume.name,
+            volume.has_files.has_value() ? "has files" : "may have files",
+            job
+        );
+    }
+    if (volume.state == State::New) {
+        plan.notes.push_back(fmt::format(
+            "The anonymous volume at {} binds {} to its node. If its files need not last, list "
+            "that path under tmpfs.",
+            volume.path,
+            volume.task
+        ));
+    } else if (volume.state == State::Kept && volume.has_new_image) {
+        plan.notes.push_back(fmt::format(
+            "{} keeps the volume {}, which hides any files of the new image at {}. Deleting the "
+            "volume of the stopped job renews them.",
+            volume.task,
+            volume.name,
+            volume.path
+        ));
+    }
+    return {};
+}
+
+bool has_new_work(const ServiceFacts& service) {
+    return service.runs_to_completion && service.has_changed_files;
+}
+
+bool starts_again(const Facts& facts, const ServiceFacts& service) {
+    // The tasks of one group start together whenever one of them changes.
+    if (!facts.has_separate_groups) {
+        return has_new_work(service);
+    }
+    const auto is_changed_dependency = [&](const ServiceFacts& other) {
+        return other.is_changed && std::ranges::count(service.restarts_with, other.task) > 0;
+    };
+    return service.runs_to_completion || std::ranges::any_of(facts.services, is_changed_dependency);
+}
+
+}  // namespace
+
+Result<Plan> plan_release(const Facts& facts) {
+    Plan plan{
+        .is_new_version = facts.is_changed || std::ranges::any_of(facts.services, has_new_work)
+    };
+    if (!plan.is_new_version) {
+        plan.adjustments = facts.registered;
+        return plan;
+    }
+    if (facts.needs_docker_resolver && facts.has_separate_groups) {
+        return fail(
+            ErrorCode::Conflict,
+            "the project's files name Docker's resolver 127.0.0.11, which answers only if all "
+            "services form one group: remove that address, or deploy with -spread=false, which "
+            "restarts the services and keeps their volumes"
+        );
+    }
+    for (const AnonymousVolumeFacts& volume : facts.volumes) {
+        NL_TRY_VOID(plan_volume(facts.job, volume, plan));
+    }
+    plan.adjustments.marks = facts.registered.marks;
+    for (const ServiceFacts& service : facts.services) {
+        if (starts_again(facts, service)) {
+            plan.adjustments.marks[service.task] = facts.mark;
+        }
+        const std::string& node = service.node.empty() ? facts.data_node : service.node;
+        if (service.has_fixed_port && !node.empty()) {
+            plan.adjustments.preferred_nodes[service.group] = node;
+        }
+    }
+    return plan;
+}
+
+void fit_release(const RoomFacts& room, Plan& plan) {
+    plan.adjustments.stops_first = room.crowded_services;
+    for (const std::string& group : room.crowded_services) {
+        plan.notes.push_back(fmt::format(
+            "No node has room for a second copy of {}, so the old one stops first, which causes a "
+            "short downtime.",
+            group
+        ));
+    }
+    plan.adjustments.unreserved = room.crowded_steps;
+    for (const std::string& group : room.crowded_steps) {
+        plan.notes.push_back(fmt::format(
+            "No node has unreserved memory for {}, so it runs without a reservation.", group
+        ));
+    }
+}
+
+}  // namespace nl::release

@@ -1,0 +1,90 @@
+#pragma once
+// Turns the facts about a Compose project and the cluster into a refusal, or into the ways in which
+// the registered job differs from its file. `deploy` asks before it changes a value, volume or job.
+
+#include "base/error.h"
+#include "release/values.h"
+
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace nl::release {
+
+struct Adjustments {
+    /// The value of model::kReleasedAtMeta, by task. A new value starts the task again.
+    Items marks{};
+    /// The name of the node that a group prefers.
+    Items preferred_nodes{};
+    /// The groups that stop their old instance before they start the new one.
+    std::set<std::string> stops_first{};
+    /// The groups that run to completion without reserving their memory.
+    std::set<std::string> unreserved{};
+};
+
+struct ServiceFacts {
+    std::string task{};
+    std::string group{};
+    bool runs_to_completion{};
+    /// True if the service gets a new container for reasons of its own.
+    bool is_changed{};
+    /// True if a path that it mounts from its node has changed since it last ran.
+    bool has_changed_files{};
+    /// The services that it depends on with `restart: true`.
+    std::vector<std::string> restarts_with{};
+    /// True if its group has one instance, and a port with a host number.
+    bool has_fixed_port{};
+    /// The node on which it last ran; empty if there is none.
+    std::string node{};
+};
+
+struct AnonymousVolumeFacts {
+    enum class State : unsigned char { New, Kept, NoLongerDeclared };
+    std::string name{};
+    std::string task{};
+    std::string path{};
+    State state{};
+    bool has_new_image{};
+    /// Known only for a volume that is no longer declared, and whose node has answered.
+    std::optional<bool> has_files{};
+};
+
+struct Facts {
+    std::string job{};
+    /// A mark that no earlier release has.
+    std::string mark{};
+    /// Those of the registered job.
+    Adjustments registered{};
+    /// True if the job differs from the registered one even with its adjustments.
+    bool is_changed{};
+    bool has_separate_groups{};
+    /// True if the project names Docker's resolver, and the user has not chosen the groups.
+    bool needs_docker_resolver{};
+    /// The node that has the project's data; empty if there is none yet.
+    std::string data_node{};
+    std::vector<ServiceFacts> services{};
+    std::vector<AnonymousVolumeFacts> volumes{};
+};
+
+struct Plan {
+    bool is_new_version{};
+    Adjustments adjustments{};
+    /// Sentences for the user.
+    std::vector<std::string> notes{};
+};
+
+/// Errors: the release would lose data or break the project. The message has the remedy.
+Result<Plan> plan_release(const Facts& facts);
+
+/// What the scheduler says about a planned version.
+struct RoomFacts {
+    /// The groups that fit only if their old instance stops first.
+    std::set<std::string> crowded_services{};
+    /// The groups that run to completion, and lack memory next to the running services.
+    std::set<std::string> crowded_steps{};
+};
+
+void fit_release(const RoomFacts& room, Plan& plan);
+
+}  // namespace nl::release

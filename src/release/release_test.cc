@@ -1,0 +1,146 @@
+// Runs the scenarios in testdata/plans.txt. Each has lines of facts, and then the whole result:
+//
+//   case NAME
+//   project WORD...              changed, separate, resolver, data=NODE
+//   service NAME WORD...         once, changed, files, port, node=NODE, with=SERVICE, crowded,
+//                                and for the registered job marked, stopped-first
+//   volume PATH WORD...          new, undeclared, image, files, empty
+//   value NAME WORD...           imported=VALUE, set=VALUE, local=VALUE
+//   => RESULT
+//   says TEXT                    a part of the notes or of the refusal
+
+#include "base/strings.h"
+#include "base/testing/source_dir.h"
+#include "release/plan.h"
+
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include <fstream>
+
+namespace nl::release {
+namespace {
+
+struct Scenario {
+    Facts facts{.job = "shop", .mark = "new"};
+    RoomFacts room;
+    LocalValues imported;
+    Items set;
+    LocalValues local;
+    std::string said;
+
+    void add_service(const std::string& name, Items words) {
+        facts.services.push_back(
+            {.task = name,
+             .group = name,
+             .runs_to_completion = words.contains("once"),
+             .is_changed = words.contains("changed"),
+             .has_changed_files = words.contains("files"),
+             .restarts_with = {words["with"]},
+             .has_fixed_port = words.contains("port"),
+             .node = words["node"]}
+        );
+        if (words.contains("crowded")) {
+            (words.contains("once") ? room.crowded_steps : room.crowded_services).insert(name);
+        }
+        if (words.contains("marked")) {
+            facts.registered.marks[name] = "old";
+        }
+        if (words.contains("stopped-first")) {
+            facts.registered.stops_first.insert(name);
+        }
+    }
+
+    void add_volume(const std::string& path, const Items& words) {
+        using State = AnonymousVolumeFacts::State;
+        AnonymousVolumeFacts volume{"shop_data", "db", path, State::Kept, words.contains("image")};
+        if (words.contains("new")) {
+            volume.state = State::New;
+        } else if (words.contains("undeclared")) {
+            volume.state = State::NoLongerDeclared;
+        }
+        if (words.contains("files") || words.contains("empty")) {
+            volume.has_files = words.contains("files");
+        }
+        facts.volumes.push_back(volume);
+    }
+
+    void add(const std::string& line) {
+        const auto parts = strings::split(line, " ");
+        const std::string name(parts.size() > 1 ? parts[1] : "");
+        Items words;
+        for (const std::string_view word : parts) {
+            words[std::string(word.substr(0, word.find('=')))] = word.substr(word.find('=') + 1);
+        }
+        if (parts[0] == "project") {
+            facts.is_changed = words.contains("changed");
+            facts.has_separate_groups = words.contains("separate");
+            facts.needs_docker_resolver = words.contains("resolver");
+            facts.data_node = words["data"];
+        } else if (parts[0] == "service") {
+            add_service(name, words);
+        } else if (parts[0] == "volume") {
+            add_volume(name, words);
+        } else {
+            ASSERT_EQ(parts[0], "value");
+            imported.items[name] = words.at("imported");
+            set[name] = words.at(words.contains("set") ? "set" : "imported");
+            local.items[name] = words.at("local");
+        }
+    }
+
+    std::string run() {
+        Items stored = set;
+        stored.merge(plan_values(facts.job, {}, imported, true).value().after);
+        const auto values = plan_values(facts.job, stored, local, false);
+        auto plan = plan_release(facts);
+        if (!values || !plan) {
+            said = (values ? plan.error() : values.error()).message;
+            return "refused";
+        }
+        if (plan->is_new_version) {
+            fit_release(room, *plan);
+        }
+        said = fmt::format("{}", fmt::join(plan->notes, "\n"));
+        std::string out = plan->is_new_version ? "new version" : "same version";
+        for (const auto& item : local.items) {
+            out += fmt::format("; {}={}", item.first, values->after.at(item.first));
+        }
+        for (const auto& [task, mark] : plan->adjustments.marks) {
+            out += fmt::format("; {} {}", task, mark == "new" ? "starts again" : "keeps its mark");
+        }
+        for (const auto& [group, node] : plan->adjustments.preferred_nodes) {
+            out += fmt::format("; {} prefers {}", group, node);
+        }
+        for (const std::string& group : plan->adjustments.stops_first) {
+            out += fmt::format("; {} stops first", group);
+        }
+        for (const std::string& group : plan->adjustments.unreserved) {
+            out += fmt::format("; {} reserves nothing", group);
+        }
+        return out;
+    }
+};
+
+TEST(Release, Scenarios) {
+    std::ifstream file(source_dir() + "/src/release/testdata/plans.txt");
+    ASSERT_TRUE(file.is_open());
+    Scenario scenario;
+    std::string name;
+    for (std::string line; std::getline(file, line);) {
+        const std::string rest = line.substr(line.find(' ') + 1);
+        if (line.starts_with("case ")) {
+            scenario = Scenario();
+            name = rest;
+        } else if (line.starts_with("=> ")) {
+            EXPECT_EQ(scenario.run(), rest) << name;
+        } else if (line.starts_with("says ")) {
+            EXPECT_TRUE(scenario.said.contains(rest)) << name << ": " << scenario.said;
+        } else if (!line.empty()) {
+            scenario.add(line);
+        }
+    }
+}
+
+}  // namespace
+}  // namespace nl::release
