@@ -33,7 +33,7 @@ bool is_document_type(std::string_view content_type) {
 bool needs_body_length(const Head& response) {
     const std::string server = lower_case(response.value("server"));
     return response.version < 11 || server.contains("wsgi") || server.contains("gunicorn") ||
-           server.contains("python");
+           (server.contains("python") && !server.contains("aiohttp"));
 }
 
 }  // namespace
