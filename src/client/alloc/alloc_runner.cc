@@ -173,7 +173,16 @@ void AllocRunner::update(RunnerContext& c, std::shared_ptr<const model::Allocati
     record_changed_ = true;
     services_.changed();
     if (new_deployment) {
+        const bool was_healthy = health_.healthy().value_or(health_.reported());
         health_.ask_anew();
+        // The groups of a workflow wait for each other, so their minimum times would add up.
+        const Duration proof = health_rule().min_healthy_time;
+        const bool has_kept_running = std::ranges::all_of(tasks_, [&](const auto& runner) {
+            return c.now.wall - std::max(runner->state().started_at, runner->state().last_restart) >= proof;
+        });
+        if (model::is_workflow(*alloc_->job) && was_healthy && has_kept_running && *group_of(*before) == *group_) {
+            health_.count_from(c.now.instant - proof);
+        }
     }
     stopping_ = stopping_ || alloc_->desired_status != model::AllocDesiredStatus::Run;
     coordinate(c);

@@ -35,6 +35,8 @@ public:
 
     /// A new deployment wants to know.
     void ask_anew() { *this = HealthWatch(false); }
+    /// Counts the time since `since` toward `min_healthy_time`, if the next look finds no fault.
+    void count_from(Instant since) { since_ = since; }
     /// True if it is decided now; see healthy() and why().
     bool look(const Rule& rule, const Seen& seen, const Now& now);
     /// Nobody wants to know now.
