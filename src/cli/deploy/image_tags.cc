@@ -55,9 +55,10 @@ std::optional<ResolvedImage> registered_image(const std::string& name, Doc regis
     for (const Doc task : tasks_of_job(registered)) {
         const std::string image = task["Config"]["image"].text();
         const Value::Map& labels = driver_map_option(task, "labels");
-        if (const auto id = labels.find(drivers::kImageIdLabel);
-            image == name && id != labels.end()) {
-            ResolvedImage out{.reference = name, .id = Doc(id->second).text()};
+        const auto id = labels.find(drivers::kImageIdLabel);
+        const bool has_id = image == name && id != labels.end();
+        if (has_id || image.starts_with(name + "@") || (image == name && name.contains('@'))) {
+            ResolvedImage out{.reference = image, .id = has_id ? Doc(id->second).text() : ""};
             for (const Doc constraint : task["Constraints"].list()) {
                 if (constraint["LTarget"].text() == kNodeNameAttribute &&
                     constraint["Operand"].text() == kOneOfOperand) {
@@ -65,9 +66,6 @@ std::optional<ResolvedImage> registered_image(const std::string& name, Doc regis
                 }
             }
             return out;
-        }
-        if (image.starts_with(name + "@") || (image == name && name.contains('@'))) {
-            return ResolvedImage{.reference = image};
         }
     }
     return std::nullopt;
@@ -157,10 +155,42 @@ public:
             }
             context_.ui().warn(pulled.error().message + ". The nodes' copy is used.");
         }
-        return newest.is_null() ? running : describe_choice(name, newest, nodes_, registered);
+        if (newest.is_null()) {
+            return running;
+        }
+        ResolvedImage chosen = describe_choice(name, newest, nodes_, registered);
+        const bool runs_anywhere =
+            running && running->reference == chosen.reference && running->nodes.empty();
+        // The containerd image store gives every image a digest, which is its ID.
+        if (!runs_anywhere && chosen.reference == name + "@" + newest["ID"].text()) {
+            NL_TRY(chosen.nodes, nodes_unless_pullable(name, newest));
+        }
+        return chosen;
     }
 
 private:
+    /// Returns the nodes that have the image, if others lack it and its registry does not have it.
+    Result<std::vector<std::string>> nodes_unless_pullable(const std::string& name, Doc image)
+        const {
+        std::vector<std::string> names;
+        Doc holder;
+        for (const Doc node : nodes_) {
+            if (node["Images"][name]["ID"].text() == image["ID"].text()) {
+                names.push_back(node["NodeName"].text());
+                holder = node;
+            }
+        }
+        std::ranges::sort(names);
+        if (names.size() == nodes_.size()) {
+            return std::vector<std::string>();
+        }
+        NL_TRY(
+            const Value pulled,
+            or_empty_if_rejected(pull_on(holder, name + "@" + image["ID"].text()))
+        );
+        return pulled.is_null() ? names : std::vector<std::string>();
+    }
+
     /// Nodes may differ in their credentials and in the registries that they reach.
     Result<Value> pull(const std::string& name) const {
         print_progress(context_, fmt::format("Pulling {} ...", name));

@@ -88,24 +88,39 @@ Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::Tas
         tell({{}, id, client::DriverMessage{message}});
     };
     // The tag may have moved since this version was deployed. A node that lacks the image of that
-    // time has its own copy under the tag.
-    const auto pinned = plan.config.labels.find(kImageIdLabel);
-    const bool is_pinned = pinned != plan.config.labels.end() &&
-                           pinned->second.starts_with("sha256:") &&
-                           engine_
-                               .call(
-                                   "GET",
-                                   "/images/" + percent_encode(pinned->second) + "/json",
-                                   {},
-                                   policy_.call_timeout,
-                                   &stop_
-                               )
-                               .has_value();
+    // time has its own copy under the tag. In the containerd image store, a digest is also an ID.
+    const std::string named = plan.image;
+    const bool has_digest = parse_image(named).digest;
+    const auto label = plan.config.labels.find(kImageIdLabel);
+    const std::string pin = label != plan.config.labels.end() ? label->second
+                            : has_digest && !plan.force_pull  ? named.substr(named.find('@') + 1)
+                                                              : "";
+    const Value pinned = pin.starts_with("sha256:")
+                             ? engine_
+                                   .call(
+                                       "GET",
+                                       "/images/" + percent_encode(pin) + "/json",
+                                       {},
+                                       policy_.call_timeout,
+                                       &stop_
+                                   )
+                                   .value_or(Value())
+                             : Value();
+    const bool is_pinned = !pinned.is_null();
     if (is_pinned) {
-        plan.image = pinned->second;
+        plan.image = pin;
         plan.force_pull = false;
     }
-    NL_TRY(const std::string image, images_.acquire(plan, spec.id.str(), notify, stop_));
+    auto acquired = images_.acquire(plan, spec.id.str(), notify, stop_);
+    if (!acquired && has_digest && plan.force_pull && !is_refused_login(acquired.error())) {
+        // The registry could only have sent the same image again.
+        plan.force_pull = false;
+        acquired = images_.acquire(plan, spec.id.str(), notify, stop_);
+    }
+    NL_TRY(const std::string image, std::move(acquired));
+    if (is_pinned && (has_digest || value_at(pinned, {"Descriptor"}) != nullptr)) {
+        images_.keep(image, named, stop_);
+    }
     if (policy_.engine == Engine::Podman || is_pinned) {
         // Podman's Docker-compatible API may resolve the name to a different image.
         Value::Map body = *plan.create.as_map();

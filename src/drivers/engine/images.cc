@@ -1,5 +1,6 @@
 #include "drivers/engine/images.h"
 
+#include "base/bytes.h"
 #include "base/letters.h"
 #include "base/percent_encoding.h"
 #include "base/value_access.h"
@@ -18,6 +19,10 @@ namespace {
 
 constexpr Duration kProgressInterval = seconds(5);
 constexpr Duration kImageRemovalTimeout = seconds(60);
+/// Unused images with a private tag stay this long, and this many for each name that they had.
+constexpr Duration kPrivateTagKeptFor = hours(7 * 24);
+constexpr std::int64_t kPrivateTagsKeptMax = 5;
+constexpr std::string_view kPrivateRepository = "nomad-lite.invalid/kept-";
 constexpr const char* kPodmanPull = "/v4.0.0/libpod/images/pull";
 constexpr std::string_view kLoadedWords[] = {"Loaded image ID: ", "Loaded image: "};
 
@@ -378,6 +383,40 @@ Result<std::string> Images::pull_as(
     return inspect(progress.image_id.empty() ? plan.image : progress.image_id, stop);
 }
 
+void Images::keep(const std::string& image_id, const std::string& name, const EngineCancel& stop) {
+    const std::string repository =
+        fmt::format("{}{:08x}", kPrivateRepository, crc32c(parse_image(name.substr(0, name.find('@'))).repository));
+    const std::string tag = image_id.substr(image_id.find(':') + 1, 12);
+    {
+        const std::scoped_lock lock(mutex_);
+        const auto [names, is_new] = ours_.try_emplace(image_id, std::set{repository + ":" + tag});
+        if (is_new) {
+            save_record();
+        } else if (!names->second.contains(repository + ":" + tag)) {
+            return;
+        }
+    }
+    const std::string target =
+        fmt::format("/images/{}/tag?repo={}&tag={}", percent_encode(image_id), percent_encode(repository), tag);
+    if (const auto tagged = engine_.call("POST", target, {}, policy_.call_timeout, &stop); !tagged) {
+        io::log_warn("drivers", "cannot keep image {} for restarts: {}", name, tagged.error().message);
+    }
+}
+
+bool Images::is_kept_for_rollback(const std::string& image_id, Instant now) const {
+    const auto repository_of = [this](const std::string& id) {
+        const auto names = ours_.find(id);
+        return names == ours_.end() ? std::string() : parse_image(*names->second.begin()).repository;
+    };
+    const std::string repository = repository_of(image_id);
+    const Instant since = unused_since_.at(image_id);
+    const auto is_newer = [&](const auto& other) {
+        return other.second > since && repository_of(other.first) == repository;
+    };
+    return repository.starts_with(kPrivateRepository) && now - since < kPrivateTagKeptFor &&
+           std::ranges::count_if(unused_since_, is_newer) < kPrivateTagsKeptMax;
+}
+
 void Images::note_use(const std::string& image_id, const std::string& user) {
     const std::scoped_lock lock(mutex_);
     users_[image_id].insert(user);
@@ -403,32 +442,48 @@ void Images::collect(Instant now) {
     if (!policy_.gc_image) {
         return;
     }
-    std::vector<std::string> gone;
+    std::map<std::string, std::set<std::string>> gone;
     {
         const std::scoped_lock lock(mutex_);
         for (auto at = unused_since_.begin(); at != unused_since_.end();) {
-            if (now - at->second < policy_.gc_image_delay) {
+            if (now - at->second < policy_.gc_image_delay || is_kept_for_rollback(at->first, now)) {
                 ++at;
                 continue;
             }
             // By the names that were pulled: what the node's owner called it otherwise stays.
-            if (const auto ours = ours_.extract(at->first); !ours.empty()) {
-                gone.insert(gone.end(), ours.mapped().begin(), ours.mapped().end());
-            }
+            gone.insert(ours_.extract(at->first));
             at = unused_since_.erase(at);
         }
         if (!gone.empty()) {
             save_record();
         }
     }
-    for (const std::string& name : gone) {
-        const auto removed =
-            engine_.call("DELETE", "/images/" + percent_encode(name), {}, kImageRemovalTimeout);
-        if (!removed && removed.error().code != ErrorCode::NotFound) {
-            io::log(
-                io::LogLevel::Debug, "drivers", "cannot remove image {}: {}", name, removed.error().message
-            );
+    for (const auto& [id, names] : gone) {
+        for (const std::string& name : names) {
+            remove(id, name);
         }
+    }
+}
+
+void Images::remove(const std::string& image_id, const std::string& name) const {
+    const auto describe = [this](const std::string& image) {
+        return engine_.call("GET", "/images/" + percent_encode(image) + "/json", {}, policy_.call_timeout);
+    };
+    // The name may be that of a successor by now.
+    const auto named = describe(name);
+    const bool has_moved =
+        named ? text_at(*named, {"Id"}) != image_id : named.error().code == ErrorCode::NotFound;
+    if (has_moved) {
+        const auto image = describe(image_id);
+        if (!image || !list_at(*image, {"RepoTags"}).empty()) {
+            return;
+        }
+    }
+    const auto removed = engine_.call(
+        "DELETE", "/images/" + percent_encode(has_moved ? image_id : name), {}, kImageRemovalTimeout
+    );
+    if (!removed && removed.error().code != ErrorCode::NotFound) {
+        io::log(io::LogLevel::Debug, "drivers", "cannot remove image {}: {}", name, removed.error().message);
     }
 }
 

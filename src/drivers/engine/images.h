@@ -37,6 +37,9 @@ public:
     Result<std::string> acquire(
         const ContainerPlan& plan, const std::string& user, const Say& say, const EngineCancel& stop
     );
+    /// Gives the image a private tag, because the containerd image store deletes an image whose tag
+    /// moves, and no registry may have it. An image that was pulled here needs none.
+    void keep(const std::string& image_id, const std::string& name, const EngineCancel& stop);
     /// The image a task found again after a restart uses.
     void note_use(const std::string& image_id, const std::string& user);
     void release(const std::string& user, Instant now);
@@ -63,6 +66,8 @@ private:
     );
     void tell(const std::shared_ptr<Pull>& pull, const std::string& message);
     void save_record() const;
+    bool is_kept_for_rollback(const std::string& image_id, Instant now) const;
+    void remove(const std::string& image_id, const std::string& name) const;
 
     const EngineClient& engine_;
     EnginePolicy policy_;
