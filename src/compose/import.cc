@@ -9,7 +9,6 @@
 #include "compose/services/order.h"
 #include "compose/services/service.h"
 #include "compose/services/spread.h"
-#include "compose/value_parsers.h"
 #include "compose/web_port.h"
 #include "jobspec/capabilities.h"
 

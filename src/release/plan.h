@@ -3,7 +3,7 @@
 // the registered job differs from its file. `deploy` asks before it changes a value, volume or job.
 
 #include "base/error.h"
-#include "release/values.h"
+#include "base/value.h"
 
 #include <optional>
 #include <set>
@@ -14,9 +14,9 @@ namespace nl::release {
 
 struct Adjustments {
     /// The value of model::kReleasedAtMeta, by task. A new value starts the task again.
-    Items marks{};
+    StringMap marks{};
     /// The name of the node that a group prefers.
-    Items preferred_nodes{};
+    StringMap preferred_nodes{};
     /// The groups that stop their old instance before they start the new one.
     std::set<std::string> stops_first{};
     /// The groups that run to completion without reserving their memory.

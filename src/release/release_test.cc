@@ -12,6 +12,7 @@
 #include "base/strings.h"
 #include "base/testing/source_dir.h"
 #include "release/plan.h"
+#include "release/values.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -25,11 +26,11 @@ struct Scenario {
     Facts facts{.job = "shop", .mark = "new"};
     RoomFacts room;
     LocalValues imported;
-    Items set;
+    StringMap set;
     LocalValues local;
     std::string said;
 
-    void add_service(const std::string& name, Items words) {
+    void add_service(const std::string& name, StringMap words) {
         facts.services.push_back(
             {.task = name,
              .group = name,
@@ -51,7 +52,7 @@ struct Scenario {
         }
     }
 
-    void add_volume(const std::string& path, const Items& words) {
+    void add_volume(const std::string& path, const StringMap& words) {
         using State = AnonymousVolumeFacts::State;
         AnonymousVolumeFacts volume{"shop_data", "db", path, State::Kept, words.contains("image")};
         if (words.contains("new")) {
@@ -68,7 +69,7 @@ struct Scenario {
     void add(const std::string& line) {
         const auto parts = strings::split(line, " ");
         const std::string name(parts.size() > 1 ? parts[1] : "");
-        Items words;
+        StringMap words;
         for (const std::string_view word : parts) {
             words[std::string(word.substr(0, word.find('=')))] = word.substr(word.find('=') + 1);
         }
@@ -90,7 +91,7 @@ struct Scenario {
     }
 
     std::string run() {
-        Items stored = set;
+        StringMap stored = set;
         stored.merge(plan_values(facts.job, {}, imported, true).value().after);
         const auto values = plan_values(facts.job, stored, local, false);
         auto plan = plan_release(facts);

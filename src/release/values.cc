@@ -19,8 +19,8 @@ std::string hash_of_value(const std::string& value) {
 }
 
 /// Returns the hash of each item's last imported value, which is empty if it is not known.
-Items read_import_record(const Items& items) {
-    Items out;
+StringMap read_import_record(const StringMap& items) {
+    StringMap out;
     if (const auto record = items.find(compose::kImportedItems); record != items.end()) {
         for (const std::string_view entry : strings::split(record->second, " ")) {
             if (const std::size_t sign = entry.rfind('='); sign != std::string_view::npos) {
@@ -34,11 +34,11 @@ Items read_import_record(const Items& items) {
 }  // namespace
 
 Result<ValuePlan> plan_values(
-    const std::string& job, const Items& stored, const LocalValues& local, bool is_new_job
+    const std::string& job, const StringMap& stored, const LocalValues& local, bool is_new_job
 ) {
     std::vector<std::string> conflicts;
     ValuePlan out{.before = stored, .after = stored};
-    Items record = read_import_record(stored);
+    StringMap record = read_import_record(stored);
     if (record.empty() && !is_new_job) {
         // Earlier releases did not record which values they imported, and which a user set. No task
         // has received the unused ones so far.

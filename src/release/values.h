@@ -3,19 +3,16 @@
 // what was last imported, so a local change applies, and a change by `var set` survives.
 
 #include "base/error.h"
+#include "base/value.h"
 
-#include <functional>
-#include <map>
 #include <set>
 #include <string>
 #include <vector>
 
 namespace nl::release {
 
-using Items = std::map<std::string, std::string, std::less<>>;
-
 struct LocalValues {
-    Items items{};
+    StringMap items{};
     /// All items of the project, also those without a local value. Only their own services get
     /// them.
     std::set<std::string> declared{};
@@ -23,8 +20,8 @@ struct LocalValues {
 
 struct ValuePlan {
     /// The variable's items before and after the import.
-    Items before{};
-    Items after{};
+    StringMap before{};
+    StringMap after{};
     /// The items that get their local value, and those of them that had another one.
     std::vector<std::string> stored{};
     std::set<std::string> replaced{};
@@ -35,7 +32,7 @@ struct ValuePlan {
 /// `is_new_job` is true if no version of the job is registered. Errors: Conflict if `var set` and
 /// the checkout gave an item different new values.
 Result<ValuePlan> plan_values(
-    const std::string& job, const Items& stored, const LocalValues& local, bool is_new_job
+    const std::string& job, const StringMap& stored, const LocalValues& local, bool is_new_job
 );
 
 }  // namespace nl::release
