@@ -8,6 +8,7 @@ import { missingVariableCapability, namespaceFor, usePermissions } from '../data
 import { useRead } from '../data/read';
 import type { Job, JobListStub, JobPlanResponse, JobSubmission } from '../data/types';
 import { go, param, setParams } from '../location';
+import { keepDeployed } from '../logic/editing/deployed';
 import { variableValues } from '../logic/editing/variable_values';
 import type { Finding } from '../parts/editor';
 import { StatusIcon } from '../parts/icon';
@@ -157,6 +158,7 @@ export default function RunPage() {
             content={content}
             change={change}
             load={(text) => load({ ...source, text })}
+            complete={(job) => keepDeployed(job, definition, original?.text ?? '')}
             edited={edited}
             done={() => saveDraft(key, undefined)}
           />
@@ -178,13 +180,15 @@ interface WriteProps {
   content: { text: string };
   change: (next: Partial<Source>) => void;
   load: (text: string) => void;
+  /** Adds to a parsed job what its source does not hold. */
+  complete: (job: Job) => Job;
   edited: string;
   done: () => void;
 }
 
 const fullSource = (source: Source) => `${source.text}\n${source.variables}`;
 
-function Write({ source, newest, content, change, load, edited, done }: WriteProps) {
+function Write({ source, newest, content, change, load, complete, edited, done }: WriteProps) {
   const { missingCapability, canRead, permissions } = usePermissions();
   // A token that cannot submit jobs may still be able to parse them.
   const checks = missingCapability('submit-job') ? 'parse-job' : 'submit-job';
@@ -271,7 +275,8 @@ function Write({ source, newest, content, change, load, edited, done }: WritePro
       }
       setParsed(now);
       if (now.job && !now.findings.some((one) => one.Severity !== 'warning')) {
-        setPlan({ response: await planJob(now.job), job: now.job, of: fullSource(planned) });
+        const whole = complete(now.job);
+        setPlan({ response: await planJob(whole), job: whole, of: fullSource(planned) });
       }
     } catch (error) {
       if (isNewest()) fail(error as Error);
