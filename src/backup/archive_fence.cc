@@ -45,10 +45,8 @@ Result<bool> ArchiveTakeover::await_silence() {
 std::unexpected<Error> ArchiveTakeover::refusal() const {
     return failure(
         "the old database is still running: it archived WAL at {}. Repair its node's network or "
-        "switch it off, or use `volume restore -to NODE -force`, which {}",
-        session_.host.time(WallTime{old_.end_time}),
-        can_fence() ? "stops it through the store"
-                    : "leaves it running, because the upgrade is not final"
+        "switch it off; see \"A database that is still running\" in docs/guides/recovery.md",
+        session_.host.time(WallTime{old_.end_time})
     );
 }
 

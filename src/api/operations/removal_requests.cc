@@ -115,7 +115,7 @@ Result<const model::Node*> target_of_removal(
         }
         return fail(
             ErrorCode::InvalidArgument,
-            "\"{}\" is {} and has volumes ({}). Use {}, or -force to leave them behind",
+            "\"{}\" is {} and has volumes ({}). Use {}",
             removal.machine_name,
             removal.drain ? "up" : "down",
             fmt::join(names, ", "),
