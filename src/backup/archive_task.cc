@@ -104,7 +104,7 @@ private:
             is_fenced_ = obey_fence(store, volume_, permit.series).value_or(is_fenced_);
             if (const auto objects = open_permitted_store(permit, given_up, {});
                 objects && has_servers) {
-                static_cast<void>(answer_cluster_probe(**objects));
+                static_cast<void>(answer_cluster_probe(**objects, permit.probe_name));
             }
         }
         return archiver_->catch_up(store, io::wall_now());

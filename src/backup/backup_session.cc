@@ -110,6 +110,9 @@ Result<void> BackupSession::check_can_continue() {
     if (is_backup_stopped()) {
         return fail(ErrorCode::Cancelled, "the backup or restore job was stopped");
     }
+    if (check_resources) {
+        NL_TRY_VOID(check_resources());
+    }
     if (!watches || now() < watched_ + kBackupWatchInterval) {
         return {};
     }

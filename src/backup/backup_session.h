@@ -66,6 +66,8 @@ public:
     /// If set, check_can_continue() also calls check_permit(). A mounted volume must be released
     /// when the allocation that mounted it stops, and a restore must stop when a job claims it.
     bool watches{false};
+    /// If set, check_can_continue() also calls it.
+    std::function<Result<void>()> check_resources;
 
 private:
     Result<std::string> send_request(

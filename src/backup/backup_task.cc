@@ -275,6 +275,12 @@ private:
         return made;
     }
 
+    /// A current dump makes a backup usable, whatever the state of the other files.
+    bool has_only_live_postgres(const std::string& volume) const {
+        const auto data = PostgresDirectory::find(volume);
+        return data && data->is_in_use() && !has_fresh_dump(volume, "dump.sql", started_);
+    }
+
     /// An inconsistent backup is better than none, so it is the fallback, with a warning.
     Result<Restic::BackupResult> upload_consistently(
         Restic& restic, const VolumeDirectory& directory
@@ -310,6 +316,7 @@ private:
                 "the writes or dump the database with -before",
                 copy.error().message
             );
+            is_unrestorable_ = has_only_live_postgres(directory.path);
         }
         return *in_place;
     }
@@ -390,6 +397,13 @@ private:
             // Copies of a stopped database must not displace the backup that its archive needs.
             std::erase(expired, base->backup.id);
         }
+        const auto usable = std::ranges::find_if(all.rbegin(), all.rend(), [&](const auto& one) {
+            return one.backup.series == permit_.series &&
+                   one.backup.consistency == model::kConsistentBackup;
+        });
+        if (is_unrestorable_ && usable != all.rend()) {
+            std::erase(expired, usable->backup.id);
+        }
         if (expired.empty()) {
             return {};
         }
@@ -451,13 +465,32 @@ private:
         NL_TRY_VOID(thawed);
         if (!superseded_.empty()) {
             NL_TRY_VOID_OR(
-                restic.forget({superseded_}),
+                unless_locked(restic.forget({superseded_})),
                 "the backup succeeded, but its first attempt could not be removed"
             );
         }
         NL_TRY_VOID_OR(
-            remove_expired(restic, made->id),
+            unless_locked(remove_expired(restic, made->id)),
             "the backup succeeded, but older backups could not be removed"
+        );
+        if (is_unrestorable_) {
+            return failure(
+                "{}, because PostgreSQL changed its files while they were read: {}",
+                model::kUnrestorableBackupPrefix,
+                permit_.order.type == "host"
+                    ? "schedule base backups with `volume backup -database postgres -schedule`"
+                    : "write dump.sql to the volume with -before"
+            );
+        }
+        return {};
+    }
+
+    Result<void> unless_locked(const Result<void>& removed) const {
+        if (removed || removed.error().code != ErrorCode::Conflict) {
+            return removed;
+        }
+        host_.line(
+            "Another process has locked the repository, so a later backup removes the older ones."
         );
         return {};
     }
@@ -470,6 +503,9 @@ private:
     std::string parent_;
     /// The backup was read in place, and no file changed meanwhile.
     bool is_unchanged_{false};
+    /// The backup has a PostgreSQL whose files changed while they were read, and no dump of it.
+    bool is_unrestorable_{false};
+    WallTime started_{now()};
     /// An inconsistent backup that this task has replaced with a consistent one.
     std::string superseded_;
 };

@@ -151,6 +151,12 @@ public:
         }
         // The backup's last record has been flushed, so the current segment is the last one needed.
         NL_TRY_VOID(add_wal(true));
+        if (const auto options = data_.files.read(kPostgresStartFile)) {
+            NL_TRY_VOID(
+                tar_.add(database_file(kSavedStartFile, S_IFREG | S_IRUSR, std::ssize(*options)))
+            );
+            NL_TRY_VOID(tar_.write(*options));
+        }
         NL_TRY_VOID(add_links(volume));
         NL_TRY_VOID(add_other_files(volume));
         NL_TRY_VOID(tar_.end());
@@ -321,7 +327,7 @@ private:
             const std::string prefix = path.empty() ? "" : path + "/";
             path = data_.relative.substr(0, data_.relative.find('/', prefix.size()));
             for (const std::string& name : names) {
-                if (prefix + name != path && name != kRestoreDirectory && name != "lost+found") {
+                if (prefix + name != path && is_volume_content(name)) {
                     NL_TRY_VOID(tar_.add_tree(root, prefix + name));
                 }
             }

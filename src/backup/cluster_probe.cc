@@ -8,13 +8,19 @@ constexpr const char* kWalRootDirectory = "_wal/";
 constexpr const char* kClusterProbeObject = "_wal/_probe";
 constexpr Duration kClusterProbeTimeout = seconds(20);
 constexpr Duration kClusterProbeInterval = seconds(1);
+constexpr std::size_t kClusterProbeBytesMax = 256;
 
-Result<bool> has_cluster_probe(drivers::OutputStore& store) {
-    const Result<void> found = store.get(kClusterProbeObject, [](BytesView) { return true; });
+/// Returns the name in the probe, if there is a probe.
+Result<std::optional<std::string>> read_cluster_probe(drivers::OutputStore& store) {
+    std::string name;
+    const Result<void> found = store.get(kClusterProbeObject, [&](BytesView bytes) {
+        name += bytes;
+        return name.size() <= kClusterProbeBytesMax;
+    });
     if (!found && found.error().code != ErrorCode::NotFound) {
         return std::unexpected(found.error());
     }
-    return found.has_value();
+    return found ? std::optional(name) : std::nullopt;
 }
 
 }  // namespace
@@ -25,14 +31,20 @@ bool has_wal_archives(drivers::OutputStore& store) {
 }
 
 Result<bool> probe_cluster(
-    drivers::OutputStore& store, const std::function<void(Duration)>& sleep
+    drivers::OutputStore& store, const std::string& name, const std::function<void(Duration)>& sleep
 ) {
-    NL_TRY_VOID(store.put(kClusterProbeObject, ""));
+    NL_TRY_VOID(store.put(kClusterProbeObject, name));
     for (Duration waited; waited < kClusterProbeTimeout; waited = waited + kClusterProbeInterval) {
         sleep(kClusterProbeInterval);
-        NL_TRY(const bool is_there, has_cluster_probe(store));
-        if (!is_there) {
+        NL_TRY(const auto probe, read_cluster_probe(store));
+        if (!probe) {
             return true;
+        }
+        if (*probe != name) {
+            return fail(
+                ErrorCode::Conflict,
+                "another cluster is being restored from this store: try again in a minute"
+            );
         }
     }
     NL_TRY_VOID(store.remove(kClusterProbeObject));
@@ -40,9 +52,10 @@ Result<bool> probe_cluster(
 }
 
 // Reading first keeps a bucket with versions from collecting delete markers.
-Result<void> answer_cluster_probe(drivers::OutputStore& store) {
-    NL_TRY(const bool is_there, has_cluster_probe(store));
-    return is_there ? store.remove(kClusterProbeObject) : Result<void>();
+Result<void> answer_cluster_probe(drivers::OutputStore& store, const std::string& name) {
+    NL_TRY(const auto probe, read_cluster_probe(store));
+    const bool is_meant = probe && (probe->empty() || name.empty() || *probe == name);
+    return is_meant ? store.remove(kClusterProbeObject) : Result<void>();
 }
 
 }  // namespace nl::backup

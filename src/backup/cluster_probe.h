@@ -1,7 +1,8 @@
 #pragma once
 // Finds out through the store whether the cluster that archives WAL there is still running. An idle
-// database writes nothing, so its archive cannot tell. The prober writes an empty object, and an
-// archiver that is in contact with its servers deletes it. All calls block.
+// database writes nothing, so its archive cannot tell. The prober writes an object with the
+// cluster's name, and an archiver of that cluster that is in contact with its servers deletes it.
+// All calls block.
 
 #include "drivers/outputs/output_store.h"
 
@@ -11,9 +12,11 @@ namespace nl::backup {
 bool has_wal_archives(drivers::OutputStore& store);
 
 /// Returns true if an archiver answers within two of its rounds. `sleep` passes the time.
-Result<bool> probe_cluster(drivers::OutputStore& store, const std::function<void(Duration)>& sleep);
+Result<bool> probe_cluster(
+    drivers::OutputStore& store, const std::string& name, const std::function<void(Duration)>& sleep
+);
 
-/// The archiver's side.
-Result<void> answer_cluster_probe(drivers::OutputStore& store);
+/// The archiver's side. Version 0.3.0 knows no names, so an empty name on either side matches any.
+Result<void> answer_cluster_probe(drivers::OutputStore& store, const std::string& name);
 
 }  // namespace nl::backup

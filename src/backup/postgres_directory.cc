@@ -50,7 +50,7 @@ Result<PostgresDirectory> PostgresDirectory::find(const std::string& volume) {
             best = PostgresDirectory{std::move(*directory), path};
         } else if (directory && rank == 0 && depth < kDataDirectoryDepthMax) {
             for (const std::string& name : directory->list().value_or(std::vector<std::string>())) {
-                if (name != kRestoreDirectory && queue.size() < kSearchedDirectoriesMax) {
+                if (is_volume_content(name) && queue.size() < kSearchedDirectoriesMax) {
                     queue.emplace_back(path.empty() ? name : path + "/" + name, depth + 1);
                 }
             }
@@ -64,6 +64,10 @@ Result<PostgresDirectory> PostgresDirectory::find(const std::string& volume) {
 
 bool PostgresDirectory::is_recovering() const {
     return files.has("recovery.signal") || files.has("standby.signal") || files.has("backup_label");
+}
+
+bool PostgresDirectory::is_in_use() const {
+    return files.has("postmaster.pid") && !files.has("backup_label");
 }
 
 ArchiveMarker PostgresDirectory::marker(const std::string& series) const {

@@ -15,6 +15,8 @@ inline constexpr const char* kArchiveMarkerFile = "nomad-archive.json";
 inline constexpr const char* kPostgresSettingsFile = "postgresql.auto.conf";
 /// PostgreSQL writes this file at every start, and base backups leave it out.
 inline constexpr const char* kPostgresStartFile = "postmaster.opts";
+/// The name under which a streamed base backup has that file, for the check of a restore.
+inline constexpr const char* kSavedStartFile = "pgsql_tmp.postmaster.opts";
 /// Retains a restored database's new log until the archiver has created its slot.
 inline constexpr const char* kKeepWalSetting = "wal_keep_size = '256MB' # nomad-lite recovery";
 
@@ -45,6 +47,8 @@ struct PostgresDirectory {
 
     /// Returns true while the database replays an archive, or is about to.
     bool is_recovering() const;
+    /// Returns true if the files are those of a running database that is not in backup mode.
+    bool is_in_use() const;
     /// Returns an empty marker if there is no valid one for `series`.
     ArchiveMarker marker(const std::string& series) const;
     Result<void> write_marker(const ArchiveMarker& marker) const;

@@ -1,5 +1,6 @@
 #include "backup/postgres_recovery.h"
 
+#include "backup/volume_copy.h"
 #include "base/strings.h"
 
 #include <algorithm>
@@ -10,8 +11,6 @@ namespace {
 
 constexpr const char* kRecoveryWalDirectory = "nomad-recovery";
 constexpr const char* kRecoverySettingSuffix = "# nomad-lite recovery";
-/// A running database may share the disk with a copy or a test.
-constexpr std::int64_t kRecoveryReserveBytes = 128 << 20;
 
 /// Returns the longest copy of the segment among `included` and the archives, or no bytes.
 Result<Bytes> read_planned_segment(
@@ -84,7 +83,11 @@ Result<void> add_postgres_settings(const PostgresDirectory& data, const std::str
 }  // namespace
 
 Result<WallTime> prepare_recovery(
-    const PostgresDirectory& data, WalStore& store, const RecoveryPlan& plan, WallTime target
+    const PostgresDirectory& data,
+    WalStore& store,
+    const RecoveryPlan& plan,
+    WallTime target,
+    std::int64_t reserve
 ) {
     NL_TRY_VOID(data.files.remove(kRecoveryWalDirectory));
     NL_TRY(const ConfinedDirectory into, data.files.make_subdirectory(kRecoveryWalDirectory));
@@ -97,7 +100,7 @@ Result<WallTime> prepare_recovery(
     if (!plan.stops_at_backup) {
         NL_TRY(const WalSegment start, data.backup_start());
         const auto write = [&](const WalSegment& segment, BytesView content) -> Result<void> {
-            if (free_disk_bytes(into.path()) < kRecoveryReserveBytes) {
+            if (free_disk_bytes(into.path()) < reserve) {
                 return fail(
                     ErrorCode::ResourceExhausted, "the disk is too full for the WAL to replay"
                 );
@@ -138,6 +141,11 @@ Result<WallTime> prepare_recovery(
     NL_TRY_VOID(add_postgres_settings(data, lines));
     NL_TRY_VOID(data.files.write("recovery.signal", ""));
     return reader.last_commit();
+}
+
+std::int64_t pending_wal_bytes(const PostgresDirectory& data) {
+    const auto wal = data.files.subdirectory(kRecoveryWalDirectory);
+    return wal ? survey_volume(wal->path() + "/.").value_or(VolumeSurvey{}).disk_bytes : 0;
 }
 
 Result<void> verify_wal(WalStore& store, const RecoveryPlan& plan) {

@@ -38,6 +38,9 @@ constexpr int kResticPollMs = 500;
 /// The number of polls that an interrupted restic gets to release its lock.
 constexpr int kResticGracePolls = 20;
 constexpr int kResticLockTries = 12;
+/// A reader can keep `tag` and `forget` out for hours, and a backup can do without them.
+constexpr int kResticExclusiveLockTries = 2;
+constexpr std::string_view kResticLockedError = "already locked";
 constexpr int kResticLockPausePolls = 10;
 /// Exit code of `restic backup` when it created the snapshot but could not read some files.
 constexpr int kResticIncomplete = 3;
@@ -53,6 +56,7 @@ constexpr std::string_view kFormatTag = "format=";
 constexpr std::string_view kEndTimeTag = "end-time=";
 constexpr std::string_view kExtraTag = "extra";
 constexpr std::string_view kIncompleteTag = "incomplete";
+constexpr std::string_view kLabelsOfTag = "labels-of=";
 constexpr std::string_view kTarFileName = "volume.tar";
 
 struct ResticProcess {
@@ -122,7 +126,7 @@ std::string restic_error_summary(std::string_view errors) {
 
 std::unexpected<Error> restic_failure(std::string_view verb, int code, std::string_view errors) {
     return fail(
-        ErrorCode::Unavailable,
+        errors.contains(kResticLockedError) ? ErrorCode::Conflict : ErrorCode::Unavailable,
         "restic {} failed: {}",
         verb,
         errors.empty() ? fmt::format("exit code {}", code) : restic_error_summary(errors)
@@ -231,6 +235,29 @@ const ResticSnapshot* newest_of_volume(
     return newest;
 }
 
+void read_snapshot_tags(const Value& item, ResticSnapshot& into) {
+    for (const std::string& tag : text_list_at(item, {"tags"})) {
+        for (const auto& [prefix, field] :
+             {std::pair(kSeriesTag, &into.backup.series),
+              std::pair(kRootTag, &into.root),
+              std::pair(kConsistencyTag, &into.backup.consistency),
+              std::pair(kContinuesTag, &into.continues),
+              std::pair(kFormatTag, &into.backup.format),
+              std::pair(kArchiveTag, &into.backup.archive),
+              std::pair(kWalStartTag, &into.wal_start),
+              std::pair(kLabelsOfTag, &into.labels_of)}) {
+            if (tag.starts_with(prefix)) {
+                *field = tag.substr(prefix.size());
+            }
+        }
+        if (tag.starts_with(kEndTimeTag)) {
+            std::from_chars(&tag[kEndTimeTag.size()], tag.data() + tag.size(), into.backup.time);
+        }
+        into.is_extra = into.is_extra || tag == kExtraTag;
+        into.is_incomplete = into.is_incomplete || tag == kIncompleteTag;
+    }
+}
+
 }  // namespace
 
 Result<std::vector<ResticSnapshot>> read_restic_snapshots(std::string_view json) {
@@ -245,26 +272,15 @@ Result<std::vector<ResticSnapshot>> read_restic_snapshots(std::string_view json)
         one.backup.time = parse_rfc3339(text_at(item, {"time"})).value_or(WallTime{}).unix_ns;
         one.backup.node = text_at(item, {"hostname"});
         one.original = text_at(item, {"original"}).substr(0, kSnapshotIdChars);
-        for (const std::string& tag : text_list_at(item, {"tags"})) {
-            if (tag.starts_with(kSeriesTag)) {
-                one.backup.series = tag.substr(kSeriesTag.size());
-            } else if (tag.starts_with(kRootTag)) {
-                one.root = tag.substr(kRootTag.size());
-            } else if (tag.starts_with(kConsistencyTag)) {
-                one.backup.consistency = tag.substr(kConsistencyTag.size());
-            } else if (tag.starts_with(kContinuesTag)) {
-                one.continues = tag.substr(kContinuesTag.size());
-            } else if (tag.starts_with(kArchiveTag)) {
-                one.backup.archive = tag.substr(kArchiveTag.size());
-            } else if (tag.starts_with(kWalStartTag)) {
-                one.wal_start = tag.substr(kWalStartTag.size());
-            } else if (tag.starts_with(kFormatTag)) {
-                one.backup.format = tag.substr(kFormatTag.size());
-            } else if (tag.starts_with(kEndTimeTag)) {
-                std::from_chars(&tag[kEndTimeTag.size()], tag.data() + tag.size(), one.backup.time);
-            }
-            one.is_extra = one.is_extra || tag == kExtraTag;
-            one.is_incomplete = one.is_incomplete || tag == kIncompleteTag;
+        read_snapshot_tags(item, one);
+    }
+    for (std::size_t i = 0; i < out.size(); ++i) {
+        const auto described =
+            std::ranges::find(out, out[i].labels_of, [](const auto& one) { return one.backup.id; });
+        if (!out[i].labels_of.empty() && described != out.end()) {
+            read_snapshot_tags(list.as_list()->at(i), *described);
+            described->is_incomplete = false;
+            described->labels_of.clear();
         }
     }
     std::ranges::stable_sort(out, {}, [](const ResticSnapshot& one) { return one.backup.time; });
@@ -406,10 +422,11 @@ Result<Restic::ProcessResult> Restic::run_once(
 Result<Restic::ProcessResult> Restic::run(
     const std::vector<std::string>& args, const std::string& directory
 ) {
+    const bool is_optional = args.front() == "tag" || args.front() == "forget";
     for (int tries = 1;; ++tries) {
         NL_TRY(ProcessResult ended, run_once(args, directory));
-        if (ended.code == 0 || !ended.errors.contains("already locked") ||
-            tries == kResticLockTries) {
+        if (ended.code == 0 || !ended.errors.contains(kResticLockedError) ||
+            tries == (is_optional ? kResticExclusiveLockTries : kResticLockTries)) {
             return ended;
         }
         // `restic unlock` removes only stale locks.
@@ -458,8 +475,11 @@ Result<std::vector<ResticSnapshot>> Restic::snapshots(bool locks) {
     if (ended.code == 0) {
         NL_TRY(auto all, read_restic_snapshots(ended.out));
         incomplete_.clear();
+        label_snapshots_.clear();
         for (const ResticSnapshot& one : all) {
-            if (one.is_incomplete) {
+            if (!one.labels_of.empty()) {
+                label_snapshots_[one.labels_of] = one.backup.id;
+            } else if (one.is_incomplete) {
                 incomplete_.push_back(one.backup.id);
             }
         }
@@ -506,6 +526,7 @@ Result<Restic::BackupResult> Restic::back_up(
              "--host=" + labels.backup.node,
              "--tag=" + tags_of(labels),
              fmt::format("--exclude={}", kRestoreDirectory),
+             fmt::format("--exclude={}", kKeptFilesDirectory),
              parent.empty() ? "--force" : "--parent=" + parent,
              "."},
             directory)
@@ -574,7 +595,12 @@ Result<std::string> Restic::mark_consistent(const std::string& id) {
 Result<std::string> Restic::retag(
     const std::string& id, const std::string& removed, const std::string& added
 ) {
-    NL_TRY_VOID(output_of({"tag", "--remove=" + removed, "--add=" + added, id}));
+    const auto tagged = output_of({"tag", "--remove=" + removed, "--add=" + added, id});
+    if (!tagged && tagged.error().code == ErrorCode::Conflict) {
+        NL_TRY_VOID(add_label_snapshot(id, added));
+        return id;
+    }
+    NL_TRY_VOID(tagged);
     NL_TRY(const auto all, snapshots(false));
     const auto marked = std::ranges::find(all, id, &ResticSnapshot::original);
     if (marked == all.end()) {
@@ -583,15 +609,41 @@ Result<std::string> Restic::retag(
     return marked->backup.id;
 }
 
+// Adding a snapshot needs no exclusive lock. Its tag hides it from version 0.3.0, and its time from
+// `restic restore latest`.
+Result<void> Restic::add_label_snapshot(const std::string& id, const std::string& tags) {
+    const std::vector<std::string> args{
+        "backup",
+        "--quiet",
+        "--force",
+        "--time=2000-01-01 00:00:00",
+        fmt::format("--tag={},{}{},{}", kIncompleteTag, kLabelsOfTag, id, tags),
+        "--stdin",
+        "--stdin-filename=labels"
+    };
+    const auto write = [&](int socket) { send_to_restic(socket, id); };
+    NL_TRY(const ProcessResult ended, run_with_stream(args, true, write));
+    return ended.code == 0 ? Result<void>() : restic_failure("backup", ended.code, ended.errors);
+}
+
 Result<void> Restic::forget(const std::vector<std::string>& ids) {
     std::vector<std::string> args{"forget", "--quiet", "--prune"};
     args.insert(args.end(), ids.begin(), ids.end());
+    for (const std::string& id : ids) {
+        if (const auto labels = label_snapshots_.find(id); labels != label_snapshots_.end()) {
+            args.push_back(labels->second);
+        }
+    }
     NL_TRY_VOID(output_of(args));
     return {};
 }
 
 Result<void> Restic::verify() {
-    NL_TRY_VOID(output_of({"check", "--quiet", "--read-data"}));
+    // The lock is exclusive, and would fail the backups of another cluster. It is needed only to
+    // tell damage from the effects of their pruning.
+    if (!output_of({"check", "--quiet", "--read-data", "--no-lock"})) {
+        NL_TRY_VOID(output_of({"check", "--quiet", "--read-data"}));
+    }
     return {};
 }
 

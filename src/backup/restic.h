@@ -27,6 +27,8 @@ struct ResticSnapshot {
     bool is_extra{};
     /// True if its stream was not confirmed to be complete. It is not a backup.
     bool is_incomplete{};
+    /// If set, this is not a backup, and only carries the labels of the snapshot with that ID.
+    std::string labels_of{};
 };
 
 /// Parses the output of `restic snapshots --json`, oldest first. Errors: InvalidArgument.
@@ -93,7 +95,8 @@ public:
     );
     /// Labels a snapshot as consistent, and returns its new ID.
     Result<std::string> mark_consistent(const std::string& id);
-    /// Deletes the snapshots and prunes data that no other snapshot uses.
+    /// Deletes the snapshots and prunes data that no other snapshot uses. Errors: Conflict while
+    /// another process has a lock.
     Result<void> forget(const std::vector<std::string>& ids);
     Result<void> verify();
     Result<void> restore(const model::VolumeBackup& backup, const std::string& directory);
@@ -114,10 +117,11 @@ private:
     Result<ProcessResult> run_with_stream(
         const std::vector<std::string>& args, bool is_input, const std::function<void(int)>& use
     );
-    /// Changes a snapshot's tags, and returns its new ID.
+    /// Changes a snapshot's tags, and returns its ID, which may have changed.
     Result<std::string> retag(
         const std::string& id, const std::string& removed, const std::string& added
     );
+    Result<void> add_label_snapshot(const std::string& id, const std::string& tags);
     Result<void> restore_tar(const std::string& id, const std::string& directory);
     /// Runs restic, retrying a bounded number of times while the repository is locked.
     Result<ProcessResult> run(
@@ -131,6 +135,8 @@ private:
     std::size_t key_{0};
     /// The IDs of the incomplete snapshots that the last listing has left out.
     std::vector<std::string> incomplete_;
+    /// The IDs of that listing's label snapshots, by the backup that each describes.
+    StringMap label_snapshots_;
 };
 
 }  // namespace nl::backup

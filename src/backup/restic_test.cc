@@ -76,6 +76,31 @@ TEST(BackupSnapshots, ALostVolumeIsFollowedThroughItsReplacements) {
     EXPECT_EQ(choose_snapshot(all, "first", "new").value().backup.id, "a2");
 }
 
+TEST(BackupSnapshots, ALabelSnapshotCompletesItsBackup) {
+    const auto all = read_restic_snapshots(R"([
+        {"id": "aaaa0001", "time": "2027-01-01T00:00:00Z", "tags": ["incomplete"]},
+        {"id": "aaaa0002", "time": "2000-01-01T00:00:00Z",
+         "tags": ["incomplete", "labels-of=aaaa0001", "series=own"]}])")
+                         .value();
+    EXPECT_TRUE(all.front().is_incomplete);
+    EXPECT_FALSE(all.back().is_incomplete);
+    EXPECT_EQ(all.back().backup.series, "own");
+}
+
+TEST(BackupFolder, KeptFilesOutliveLaterRestores) {
+    const io::TempDir temp;
+    ASSERT_TRUE(io::write_file_atomic(temp.path() + "/old", "1"));
+    const VolumeDirectory volume = inspect_volume_directory(temp.path(), "").value();
+    const auto fill = [](const std::string& into) {
+        return io::write_file_atomic(into + "/new", "2");
+    };
+    const auto keep = [] { return true; };
+    const std::string kept = replace_volume_content(volume, "", fill, keep).value();
+    EXPECT_NE(replace_volume_content(volume, "", fill, keep).value(), kept);
+    EXPECT_EQ(replace_volume_content(volume, "", fill).value(), "");
+    EXPECT_EQ(io::list_directory(kept).value(), SnapshotIds{"old"});
+}
+
 TEST(BackupFolder, ARestoreThatFailsLeavesWhatWasThere) {
     const io::TempDir temp;
     ASSERT_TRUE(io::write_file_atomic(temp.path() + "/old", "1"));

@@ -2,7 +2,9 @@
 // a directory in the same way, so a test proves what a restore would do.
 #include "backup/archive_fence.h"
 #include "backup/backup_session.h"
+#include "backup/helper_check.h"
 #include "backup/postgres_recovery.h"
+#include "backup/postgres_settings.h"
 #include "backup/replica_set.h"
 #include "backup/volume_copy.h"
 #include "backup/wal_archiver.h"
@@ -12,6 +14,7 @@
 #include "io/spawn.h"
 #include "model/backup_directories.h"
 
+#include <fmt/ranges.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -24,12 +27,8 @@
 namespace nl::backup {
 namespace {
 
-/// A dump that is older than its backup by more than this was not written for that backup.
-constexpr Duration kDumpAgeMax = hours(1);
 /// While a volume is younger than this, a restore may well be meant for the one that it replaced.
 constexpr Duration kNewHistoryAge = hours(7 * 24);
-/// The space that a restore leaves free, for the recovery and for the node's other tasks.
-constexpr std::int64_t kRestoreReserveBytes = 128 << 20;
 /// The command "login" leaves this file in the shared directory if it cannot tell.
 constexpr const char* kUnverifiedFile = "unverified";
 /// Only this task can reach its working directory.
@@ -56,6 +55,16 @@ bool is_on_one_file_system(const std::string& a, const std::string& b) {
     struct stat second{};
     return ::stat(a.c_str(), &first) == 0 && ::stat(b.c_str(), &second) == 0 &&
            first.st_dev == second.st_dev;
+}
+
+bool is_out_of_resources(const Error& error) {
+    return error.code == ErrorCode::ResourceExhausted ||
+           error.message.contains("o space left on device");
+}
+
+void remove_private_scratch() {
+    std::error_code error;
+    std::filesystem::remove_all(kPrivateScratchPath, error);
 }
 
 class RestoreTask {
@@ -92,35 +101,59 @@ public:
         }
         session_.watches = true;
         auto takeover = is_lost ? takeover_of_old_archive() : std::nullopt;
-        if (const auto done = replace(directory, is_same_name, takeover); !done) {
+        may_advise_force_ = !takeover;
+        const auto kept = replace(directory, is_same_name, takeover);
+        if (!kept) {
             if (takeover) {
                 takeover->abort();
             }
-            return explain_failure(done.error(), directory);
+            return explain_failure(kept.error(), directory);
         }
         session_.report.restored = plan_.snapshot.backup;
+        session_.report.warning = check_.outcome == Outcome::NotRun ? check_.reason : "";
         print_result(fmt::format("\"{}\"", order_.name));
+        if (!reverted_settings_.empty()) {
+            host_.line(
+                "Warning: ALTER SYSTEM has changed these settings since the backup, and the "
+                "restore takes them back: {}.",
+                fmt::join(reverted_settings_, ", ")
+            );
+        }
+        if (!kept->empty()) {
+            host_.line(
+                "The volume's old files are kept. Once the database works, delete them on node "
+                "\"{}\" with: rm -r '{}'",
+                permit_.node,
+                *kept
+            );
+        }
         return {};
     }
 
     Result<void> test() {
         NL_TRY_VOID(choose());
         // The node's tasks share this disk, and replaying WAL needs space too.
-        if (const std::int64_t free = free_disk_bytes("."); free < 2 * permit_.size_bytes) {
+        disk_reserve_ = node_reserve_bytes(".");
+        const std::int64_t needed =
+            permit_.size_bytes + std::max(permit_.size_bytes, disk_reserve_);
+        if (const std::int64_t free = free_disk_bytes("."); free < needed) {
             return skip_test(fmt::format(
-                "the test needs twice the backup's size of {} in the node's data directory, but "
-                "only {} is free",
-                binary_size(static_cast<std::uint64_t>(permit_.size_bytes)),
+                "the test needs {} of disk space in the node's data directory, but only {} is free",
+                binary_size(static_cast<std::uint64_t>(needed)),
                 binary_size(static_cast<std::uint64_t>(free))
             ));
         }
+        session_.check_resources = [reserve = disk_reserve_] {
+            return check_node_resources(reserve);
+        };
         const Result<void> done = restore_and_check();
-        std::error_code error;
-        std::filesystem::remove_all(kPrivateScratchPath, error);
+        remove_private_scratch();
         return done;
     }
 
 private:
+    using Outcome = CheckResult::Outcome;
+
     /// A lack of room says nothing about the backup, so it fails only a test that a user waits for.
     Result<void> skip_test(const std::string& reason) {
         if (!permit_.streams) {
@@ -128,7 +161,7 @@ private:
         }
         session_.report.warning = reason;
         if (order_.is_manual) {
-            return failure("{}", reason);
+            return failure("the test could not run: {}", reason);
         }
         host_.line("The test was skipped: {}.", reason);
         return {};
@@ -148,7 +181,8 @@ private:
         return ArchiveTakeover(session_, *store_, *latest);
     }
 
-    Result<void> replace(
+    /// Returns the path of the old files if they are kept.
+    Result<std::string> replace(
         const VolumeDirectory& directory,
         bool is_same_name,
         std::optional<ArchiveTakeover>& takeover
@@ -157,19 +191,45 @@ private:
             NL_TRY_VOID(takeover->begin());
             NL_TRY_VOID(choose());
         }
+        bool keeps_old = false;
         const auto fill_volume = [&](const std::string& into) -> Result<void> {
             NL_TRY_VOID(fill(into, is_same_name));
             NL_TRY_VOID(verify_login(into, is_same_name));
+            if (check_.outcome == Outcome::NotRun && !directory.empty) {
+                NL_TRY(keeps_old, can_keep_old_files(into));
+            }
             NL_TRY_VOID(session_.check_permit(kBackupServerTimeout));
             return takeover ? takeover->commit() : Result<void>();
         };
-        return replace_volume_content(directory, plan_.snapshot.root, fill_volume);
+        return replace_volume_content(directory, plan_.snapshot.root, fill_volume, [&] {
+            return keeps_old;
+        });
+    }
+
+    /// Fails if the old files have to make room for the recovery, and the user has not agreed.
+    Result<bool> can_keep_old_files(const std::string& into) const {
+        NL_TRY(const PostgresDirectory data, PostgresDirectory::find(into));
+        const bool has_not_fitted = check_.has_filled_disk && is_on_one_file_system(into, ".");
+        const bool has_space =
+            !has_not_fitted &&
+            free_disk_bytes(into) >= pending_wal_bytes(data) + node_reserve_bytes(into);
+        if (has_space || !may_advise_force_) {
+            return true;
+        }
+        if (!order_.force) {
+            return failure(
+                "the disk has no space for PostgreSQL to recover next to the volume's old files, "
+                "and the backup could not be checked: {}. The volume is unchanged. Free space, or "
+                "add -force, which deletes the old files before the recovery starts",
+                check_.reason
+            );
+        }
+        host_.line("The volume's old files are deleted to make space for the recovery.");
+        return false;
     }
 
     static std::unexpected<Error> explain_failure(Error error, const VolumeDirectory& directory) {
-        const bool is_full = error.code == ErrorCode::ResourceExhausted ||
-                             error.message.contains("o space left on device");
-        if (is_full && !directory.empty) {
+        if (is_out_of_resources(error) && !directory.empty) {
             error.message +=
                 ". The volume is unchanged, and its disk has no room for both the old files and "
                 "the "
@@ -217,8 +277,8 @@ private:
         if (!data || order_.as_is || is_closed_ || data->files.has("standby.signal")) {
             return {};
         }
-        unverified_ = reason_not_to_verify(into);
-        if (!unverified_.empty()) {
+        if (std::string reason = reason_not_to_verify(into); !reason.empty()) {
+            check_ = {Outcome::NotRun, std::move(reason)};
             return {};
         }
         const std::string relative = data->relative;
@@ -232,22 +292,29 @@ private:
                 return failure("cannot give the password to the helper: {}", std::strerror(errno));
             }
         }
-        const Result<void> done = run_in_helper("login", relative);
+        const auto checked = check_in_helper("login", relative);
         NL_TRY_VOID(shared.remove(model::kPasswordFile));
-        if (!done && !(order_.force && done.error().code == ErrorCode::Aborted)) {
-            std::error_code error;
-            std::filesystem::remove_all(kPrivateScratchPath, error);
+        NL_TRY(check_, checked);
+        if (check_.outcome == Outcome::Failed && !order_.force) {
+            remove_private_scratch();
             return failure(
-                "{}. The volume is unchanged; choose another point with -time or -backup, or "
-                "accept "
-                "this one with -force",
-                done.error().message
+                "{}. The volume is unchanged; choose another point with -time or -backup of "
+                "`volume restore`{}",
+                check_.reason,
+                may_advise_force_ ? ", or accept this one with its -force" : ""
             );
         }
+        if (check_.outcome == Outcome::NotRun) {
+            // A recovery that was cut off may have taken a failed read for the end of the WAL.
+            remove_private_scratch();
+            NL_TRY_VOID(io::make_directories(into, S_IRWXU));
+            return fill(into, continues_archive);
+        }
         NL_TRY_VOID(move_restored_tree(kPrivateScratchPath, into));
-        unverified_ = done ? std::string(strings::trim(shared.read(kUnverifiedFile).value_or("")))
-                           : done.error().message;
-        is_verified_ = unverified_.empty();
+        if (const auto reason = shared.read(kUnverifiedFile)) {
+            check_ = {Outcome::NotRun, std::string(strings::trim(*reason))};
+        }
+        is_verified_ = check_.outcome == Outcome::Passed;
         NL_TRY(const PostgresDirectory recovered, PostgresDirectory::find(into));
         NL_TRY_VOID(recovered.files.remove(kPostgresStartFile));
         const bool is_archived = continues_archive && !plan_.archives.empty();
@@ -286,7 +353,9 @@ private:
             );
         }
         NL_TRY_VOID(io::make_directories(kPrivateScratchPath, S_IRWXU));
-        NL_TRY_VOID(fill(kPrivateScratchPath, false));
+        if (const auto filled = fill(kPrivateScratchPath, false); !filled) {
+            return is_out_of_resources(filled.error()) ? skip_test(filled.error().message) : filled;
+        }
         print_result("a scratch directory");
         if (is_closed_) {
             return failure("the backup has files of PostgreSQL that were copied while in use");
@@ -299,7 +368,11 @@ private:
         if (!data && permit_.database == model::kPostgres) {
             return failure("the backup has no PostgreSQL data directory");
         }
-        NL_TRY_VOID(run_in_helper("check", data ? data->relative : ""));
+        NL_TRY(const CheckResult check, check_in_helper("check", data ? data->relative : ""));
+        if (check.outcome != Outcome::Passed) {
+            return check.outcome == Outcome::NotRun ? skip_test(check.reason)
+                                                    : failure("{}", check.reason);
+        }
         host_.line(
             "The test passed: {}.",
             permit_.database == model::kPostgres
@@ -395,9 +468,11 @@ private:
                                                                   : Result<void>();
         }
         NL_TRY_VOID(data->files.remove(kArchiveMarkerFile));
+        NL_TRY_VOID(read_settings(*data));
         if (store_ && !plan_.archives.empty()) {
-            const auto prepared =
-                prepare_recovery(*data, *store_, plan_, WallTime{order_.target_time});
+            const auto prepared = prepare_recovery(
+                *data, *store_, plan_, WallTime{order_.target_time}, disk_reserve_
+            );
             if (!prepared && prepared.error().code == ErrorCode::Corruption &&
                 order_.target_time == 0) {
                 session_.report.checks.push_back(
@@ -410,12 +485,11 @@ private:
             };
             return continues_archive ? data->write_marker(marker) : Result<void>();
         }
-        // A database that was shut down has removed this file, and one in backup mode has a label.
-        if (!is_unsafe || !data->files.has("postmaster.pid") || data->files.has("backup_label")) {
+        if (!is_unsafe || !data->is_in_use()) {
             was_stopped_ = is_unsafe;
             return {};
         }
-        has_dump_ = has_fresh_dump(into, "dump.sql");
+        has_dump_ = has_fresh_dump(into, "dump.sql", WallTime{backup.time});
         if (has_dump_ && permit_.database == model::kPostgres && !permit_.helper_task.empty() &&
             !data->relative.empty()) {
             return load_postgres_dump(into, data->relative);
@@ -424,10 +498,20 @@ private:
         return keep_database_closed(*data);
     }
 
-    bool has_fresh_dump(const std::string& directory, const char* name) const {
-        const auto files = ConfinedDirectory::open(directory);
-        const auto time = files ? files->modify_time(name) : std::nullopt;
-        return time && *time + kDumpAgeMax >= WallTime{plan_.snapshot.backup.time};
+    Result<void> read_settings(const PostgresDirectory& restored) {
+        const ConfinedDirectory& files = restored.files;
+        start_file_ = files.read(files.has(kSavedStartFile) ? kSavedStartFile : kPostgresStartFile)
+                          .value_or("");
+        std::string latest = plan_.archives.empty() ? "" : plan_.archives.front().settings;
+        if (!own_files_.empty()) {
+            const auto old = PostgresDirectory::find(own_files_);
+            latest = old ? old->files.read(kPostgresSettingsFile).value_or(latest) : latest;
+        }
+        if (!latest.empty()) {
+            reverted_settings_ =
+                changed_settings(latest, files.read(kPostgresSettingsFile).value_or(""));
+        }
+        return files.remove(kSavedStartFile);
     }
 
     /// Redis ignores dump.rdb if it has an append-only file, so the dump becomes that file's base.
@@ -435,7 +519,8 @@ private:
         constexpr const char* kAppendDirectory = "appendonlydir";
         constexpr const char* kBase = "appendonly.aof.1.base.rdb";
         NL_TRY(const ConfinedDirectory files, ConfinedDirectory::open(directory));
-        if (!has_fresh_dump(directory, "dump.rdb") || !files.has(kAppendDirectory)) {
+        if (!has_fresh_dump(directory, "dump.rdb", WallTime{plan_.snapshot.backup.time}) ||
+            !files.has(kAppendDirectory)) {
             return {};
         }
         NL_TRY(const ConfinedDirectory append, files.subdirectory(kAppendDirectory));
@@ -455,13 +540,14 @@ private:
         if (is_elsewhere) {
             NL_TRY_VOID(move_restored_tree(directory, kPrivateScratchPath));
         }
-        Result<void> done = run_in_helper("load", data);
+        NL_TRY(const CheckResult load, check_in_helper("load", data));
+        Result<void> done =
+            load.outcome == Outcome::Passed ? Result<void>() : failure("{}", load.reason);
         if (done && is_elsewhere) {
             done = move_restored_tree(kPrivateScratchPath, directory);
         }
         if (!done) {
-            std::error_code error;
-            std::filesystem::remove_all(kPrivateScratchPath, error);
+            remove_private_scratch();
             return failure(
                 "{}; -as-is restores the files instead, which may be corrupt", done.error().message
             );
@@ -472,14 +558,21 @@ private:
 
     /// The helper sees the files only while its command runs, so it cannot redirect what this task
     /// writes as root.
-    Result<void> run_in_helper(const char* which, const std::string& data) {
+    Result<CheckResult> check_in_helper(const char* which, const std::string& data) {
+        if (const auto configured = configure_helper(permit_, start_file_); !configured) {
+            return CheckResult{Outcome::NotRun, configured.error().message};
+        }
         const std::string shared = fmt::format("{}/{}", kSharedDirectory, model::kScratchDirectory);
         NL_TRY_VOID(rename_scratch(kPrivateScratchPath, shared));
-        const auto done = session_.run_command(which, permit_.helper_task, true, {{"data", data}});
+        CheckResult done = run_check(session_, which, shared, data, disk_reserve_);
         NL_TRY_VOID(rename_scratch(shared, kPrivateScratchPath));
         if (struct stat info{};
             ::lstat(kPrivateScratchPath, &info) != 0 || !S_ISDIR(info.st_mode)) {
             return failure("the command has replaced its directory");
+        }
+        if (is_backup_stopped()) {
+            remove_private_scratch();
+            NL_TRY_VOID(session_.check_can_continue());
         }
         return done;
     }
@@ -532,9 +625,9 @@ private:
                 "{} logged in to the restored database and ran a query.",
                 permit_.password.empty() ? "The superuser" : "The application's user"
             );
-        } else if (!unverified_.empty()) {
+        } else if (check_.outcome != Outcome::Passed) {
             host_.line(
-                "The restored database was not checked with a login and a query: {}.", unverified_
+                "The restored database was not checked with a login and a query: {}.", check_.reason
             );
         }
     }
@@ -593,8 +686,14 @@ private:
     bool was_stopped_{false};
     bool is_closed_{false};
     bool is_verified_{false};
-    /// Why a restored PostgreSQL could not be verified; empty if it was, or if there is none.
-    std::string unverified_;
+    /// The check of a restored PostgreSQL. It counts as passed if there is nothing to check.
+    CheckResult check_;
+    /// False if -force would also stop a database on another node.
+    bool may_advise_force_{false};
+    std::int64_t disk_reserve_{kRestoreReserveBytes};
+    /// The backup's postmaster.opts, if it has one.
+    std::string start_file_;
+    std::vector<std::string> reverted_settings_;
 };
 
 }  // namespace

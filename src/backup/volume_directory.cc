@@ -1,5 +1,6 @@
 #include "backup/volume_directory.h"
 
+#include "backup/confined_directory.h"
 #include "base/strings.h"
 #include "io/files.h"
 
@@ -18,14 +19,16 @@
 namespace nl::backup {
 namespace {
 
+/// A dump that is older than its backup by more than this was not written for that backup.
+constexpr Duration kDumpAgeMax = hours(1);
+
 std::unexpected<Error> volume_io_error(std::string_view what, const std::string& path) {
     return fail(ErrorCode::Unavailable, "cannot {} {}: {}", what, path, std::strerror(errno));
 }
 
 Result<std::vector<std::string>> volume_content(const std::string& directory) {
     NL_TRY(auto names, io::list_directory(directory));
-    std::erase(names, kRestoreDirectory);
-    std::erase(names, "lost+found");
+    std::erase_if(names, std::not_fn(is_volume_content));
     return names;
 }
 
@@ -91,7 +94,30 @@ Result<void> swap_volume_content(
     return moved;
 }
 
+/// Moves what this restore and interrupted ones have set aside in `work` to `kept`.
+Result<void> keep_old_content(const std::string& work, const std::string& kept) {
+    std::error_code error;
+    // A task may have planted a link.
+    if (!std::filesystem::is_directory(std::filesystem::symlink_status(kept, error))) {
+        std::filesystem::remove(kept, error);
+        if (::mkdir(kept.c_str(), S_IRWXU) != 0) {
+            return volume_io_error("create", kept);
+        }
+    }
+    return move_volume_content(work, kept);
+}
+
 }  // namespace
+
+bool is_volume_content(std::string_view name) {
+    return name != kRestoreDirectory && name != kKeptFilesDirectory && name != "lost+found";
+}
+
+bool has_fresh_dump(const std::string& directory, const char* name, WallTime backup_time) {
+    const auto files = ConfinedDirectory::open(directory);
+    const auto time = files ? files->modify_time(name) : std::nullopt;
+    return time && *time + kDumpAgeMax >= backup_time;
+}
 
 Result<VolumeDirectory> inspect_volume_directory(
     const std::string& path, const std::string& store
@@ -132,10 +158,11 @@ Result<void> set_volume_root(const std::string& path, const std::string& root) {
     return {};
 }
 
-Result<void> replace_volume_content(
+Result<std::string> replace_volume_content(
     const VolumeDirectory& volume,
     const std::string& root,
-    const std::function<Result<void>(const std::string& directory)>& fill
+    const std::function<Result<void>(const std::string& directory)>& fill,
+    const std::function<bool()>& keeps_old
 ) {
     NL_TRY_VOID(check_no_mounts_in(volume.path));
     const std::string work = fmt::format("{}/{}", volume.path, kRestoreDirectory);
@@ -153,13 +180,21 @@ Result<void> replace_volume_content(
     Result<void> done = fill(fresh);
     done = done ? sync_volume(volume.path) : done;
     done = done ? swap_volume_content(volume.path, fresh, old) : done;
-    std::filesystem::remove_all(done ? work : fresh, error);
+    std::filesystem::remove_all(fresh, error);
+    std::string kept;
+    if (done && keeps_old && keeps_old()) {
+        const std::string parent = fmt::format("{}/{}", volume.path, kKeptFilesDirectory);
+        kept = keep_old_content(work, parent) ? parent + old.substr(work.size()) : old;
+    } else if (done) {
+        std::filesystem::remove_all(work, error);
+    }
     // These directories are removed only if they are empty.
     ::rmdir(old.c_str());
     ::rmdir(work.c_str());
     NL_TRY_VOID(done);
     NL_TRY_VOID(set_volume_root(volume.path, root));
-    return sync_volume(volume.path);
+    NL_TRY_VOID(sync_volume(volume.path));
+    return kept;
 }
 
 }  // namespace nl::backup

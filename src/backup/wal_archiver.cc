@@ -126,6 +126,7 @@ Result<WalArchiver::Progress> WalArchiver::catch_up(WalStore& store, WallTime no
     out.is_behind = to < current;
     if (out.has_uploaded) {
         archive.last = to;
+        archive.settings = data.files.read(kPostgresSettingsFile).value_or("");
         archive.end_time = out.is_behind ? archive.end_time : now.unix_ns;
         NL_TRY_VOID(store.write_archive(archive));
     }

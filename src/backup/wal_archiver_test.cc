@@ -86,7 +86,7 @@ protected:
         write("postgresql.auto.conf", "recovery_target = 'immediate'\n");
         const RecoveryPlan plan{{}, {store_.archive(id).value()}};
         return prepare_recovery(
-            PostgresDirectory::find(root_ + "/volume").value(), store_, plan, target
+            PostgresDirectory::find(root_ + "/volume").value(), store_, plan, target, 0
         );
     }
     std::string settings() { return io::read_file(data_ + "postgresql.auto.conf").value(); }

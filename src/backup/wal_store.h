@@ -32,6 +32,8 @@ struct WalArchive {
     /// When the archive began, and when it last changed.
     std::int64_t start_time{};
     std::int64_t end_time{};
+    /// What ALTER SYSTEM had written by then, which the WAL does not record; empty if unknown.
+    std::string settings{};
 
     WalSegment segment(std::int64_t number) const;
 
@@ -47,7 +49,8 @@ struct WalArchive {
         (8, first),
         (9, last),
         (10, start_time),
-        (11, end_time)
+        (11, end_time),
+        (12, settings)
     )
 };
 

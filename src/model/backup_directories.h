@@ -13,5 +13,9 @@ inline constexpr const char* kScratchDirectory = "restored";
 inline constexpr const char* kBaseBackupPipe = "pgsql_tmp.nomad-pipe";
 /// In the shared directory: the application's password, while a restore is verified.
 inline constexpr const char* kPasswordFile = "password";
+/// In the helper's directory `secrets`: the variables and the settings that the database's job
+/// gives PostgreSQL, as lines of NAME=VALUE.
+inline constexpr const char* kCheckVariablesFile = "check-variables";
+inline constexpr const char* kCheckSettingsFile = "check-settings";
 
 }  // namespace nl::model

@@ -233,6 +233,10 @@ Result<void> BackupRun::back_up_volume(const server::BackupVolume& volume, const
             context(), api::backup_repository_name(volume.namespace_, volume.type, volume.name)
         )
     );
+    if (const std::string& error = known.series[volume.series].error;
+        error.starts_with(model::kUnrestorableBackupPrefix)) {
+        return fail(ErrorCode::Unavailable, "{}", error);
+    }
     if (after.last_backup_id != before.last_backup_id ||
         api::was_always_empty(known.series[volume.series])) {
         if (!after.warning.empty() && inconsistent_.size() < kRecordedProblemsMax) {

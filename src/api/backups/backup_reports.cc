@@ -42,6 +42,54 @@ void record_restore_check(BackupRecord& record, model::RestoreCheck check) {
     }
 }
 
+/// Returns true if the report's listing lacks a backup that has ended since its task started.
+bool is_overtaken(const BackupRecord& record, const model::BackupReport& report, WallTime started) {
+    return std::ranges::any_of(record.series, [&](const auto& entry) {
+        const BackupSeries& series = entry.second;
+        return series.backup_time >= started.unix_ns &&
+               std::ranges::count(report.backups, series.backup_id, &model::VolumeBackup::id) == 0;
+    });
+}
+
+void record_restore(
+    BackupRecord& record, const model::BackupOrder& order, const model::BackupReport& report
+) {
+    if (order.backup_id.size() == kArchiveIdChars) {
+        record.copied_archive = order.backup_id;
+    }
+    const bool is_own_record = order.from_name == order.name && order.from_type == order.type;
+    if (is_own_record && (!report.warning.empty() || record.series.contains(report.series))) {
+        record.series[report.series].restore_warning =
+            report.warning.substr(0, kBackupErrorBytesMax);
+    }
+}
+
+void record_backup(BackupRecord& record, const model::BackupReport& report, WallTime now) {
+    BackupSeries& series = record.series[report.series];
+    if (!report.backup_id.empty()) {
+        series.backup_time = now.unix_ns;
+        series.backup_id = report.backup_id;
+        series.size_bytes = report.size_bytes;
+        series.added_bytes = report.added_bytes;
+        series.warning = report.warning.substr(0, kBackupErrorBytesMax);
+        record.ended_plan = {};
+        // A restore of the latest point now starts after whatever was missing.
+        for (const model::VolumeBackup& backup : record.backups) {
+            if (backup.id == report.backup_id) {
+                record_restore_check(record, {.archive = backup.archive});
+            }
+        }
+    }
+    series.was_empty = report.was_empty;
+    series.tried_time = now.unix_ns;
+    series.error = report.error.substr(0, kBackupErrorBytesMax);
+    if (record.series.size() > kRecordedSeriesMax) {
+        record.series.erase(std::ranges::min_element(record.series, {}, [](const auto& entry) {
+            return entry.second.tried_time;
+        }));
+    }
+}
+
 }  // namespace
 
 void record_audit(BackupRecord& record, const model::BackupReport& report) {
@@ -59,23 +107,24 @@ void record_backup_report(
     BackupRecord& record,
     const model::BackupOrder& order,
     const model::BackupReport& report,
+    WallTime started,
     WallTime now
 ) {
     const std::string& action = order.action;
-    record_replacement(record, order, report);
-    if (report.listed) {
+    // Backups run one at a time, so nothing overtakes their own listings.
+    if (report.listed && (action == model::kBackUp || !is_overtaken(record, report, started))) {
         const std::size_t count = std::min(report.backups.size(), kRecordedBackupsMax);
         record.backups.assign(
             report.backups.end() - static_cast<std::ptrdiff_t>(count), report.backups.end()
         );
     }
+    record_replacement(record, order, report);
     const std::string error = report.error.substr(0, kBackupErrorBytesMax);
     for (const model::RestoreCheck& check : report.checks) {
         record_restore_check(record, check);
     }
-    if (action == model::kRestoreBackup && error.empty() &&
-        order.backup_id.size() == kArchiveIdChars) {
-        record.copied_archive = order.backup_id;
+    if (action == model::kRestoreBackup && error.empty()) {
+        record_restore(record, order, report);
     }
     if (action == model::kVerifyBackups) {
         // A broken archive is reported by itself, and only until it is repaired.
@@ -94,31 +143,8 @@ void record_backup_report(
             tested.test_error = error;
         }
     }
-    if (action != model::kBackUp || report.series.empty()) {
-        return;
-    }
-    BackupSeries& series = record.series[report.series];
-    if (!report.backup_id.empty()) {
-        series.backup_time = now.unix_ns;
-        series.backup_id = report.backup_id;
-        series.size_bytes = report.size_bytes;
-        series.added_bytes = report.added_bytes;
-        series.warning = report.warning.substr(0, kBackupErrorBytesMax);
-        record.ended_plan = {};
-        // A restore of the latest point now starts after whatever was missing.
-        for (const model::VolumeBackup& backup : record.backups) {
-            if (backup.id == report.backup_id) {
-                record_restore_check(record, {.archive = backup.archive});
-            }
-        }
-    }
-    series.was_empty = report.was_empty;
-    series.tried_time = now.unix_ns;
-    series.error = error;
-    if (record.series.size() > kRecordedSeriesMax) {
-        record.series.erase(std::ranges::min_element(record.series, {}, [](const auto& entry) {
-            return entry.second.tried_time;
-        }));
+    if (action == model::kBackUp && !report.series.empty()) {
+        record_backup(record, report, now);
     }
 }
 

@@ -7,10 +7,12 @@ namespace nl::api {
 
 inline constexpr std::size_t kBackupErrorBytesMax = 1024;
 
+/// `started` is when the task was placed.
 void record_backup_report(
     BackupRecord& record,
     const model::BackupOrder& order,
     const model::BackupReport& report,
+    WallTime started,
     WallTime now
 );
 void record_archive_report(

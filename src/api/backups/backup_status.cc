@@ -299,6 +299,7 @@ Result<model::VolumeBackupStatus> backup_status(
     out.size_bytes = own.size_bytes;
     out.added_bytes = own.added_bytes;
     out.warning = own.warning;
+    out.restore_warning = own.restore_warning;
     out.replaces = own.replaces;
     out.last_verify_time = record.verify_time;
     // A cluster backup contains the key of volume backups.
@@ -314,7 +315,8 @@ Result<model::VolumeBackupStatus> backup_status(
         out.restorable_time = broken->restorable_time;
     } else {
         // PostgreSQL is not started on files that changed while they were read.
-        const bool is_usable = own.warning.empty() || out.database != model::kPostgres;
+        const bool is_usable = (own.warning.empty() || out.database != model::kPostgres) &&
+                               !own.error.starts_with(model::kUnrestorableBackupPrefix);
         out.restorable_time = std::max(
             is_usable ? own.backup_time : 0, has_base_backup(record, archive) ? archive.time : 0
         );

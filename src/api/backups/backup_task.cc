@@ -2,6 +2,9 @@
 // credentials, run the `before` and `after` commands, and report its result.
 #include "api/backups/backup_reports.h"
 #include "api/backups/backup_status.h"
+#include "api/backups/check_settings.h"
+#include "api/backups/cluster_backup.h"
+#include "api/backups/probe_name.h"
 #include "api/handling/access.h"
 #include "api/handling/params.h"
 #include "api/handling/writing.h"
@@ -343,6 +346,9 @@ Result<void> permit_volume(
     if (order.action != model::kBackUp) {
         NL_TRY_VOID(check_can_unpack(record, order, node));
     }
+    if (order.action != model::kBackUp && !out.helper_task.empty()) {
+        add_check_settings(task.alloc, node, context, out);
+    }
     if (order.action == model::kRestoreBackup) {
         if (order.from_name == order.name && !out.helper_task.empty()) {
             out.password = application_password(volume, context);
@@ -401,6 +407,9 @@ Result<void> permit_archiver(
         backup_repository_name(volume->namespace_, volume->type, volume->name);
     NL_TRY(const BackupRecord record, backup_record(context, repository));
     out.last_backup_id = last_backup_id(record, volume->series);
+    if (const auto cluster = cluster_backup_record(context); cluster || !context.agent->authority) {
+        out.probe_name = cluster_probe_name(cluster ? cluster->key : "");
+    }
     return permit_store(task, node, context, out);
 }
 
@@ -643,8 +652,11 @@ Outcome handle_backup_report(const Request& request, const PathValues&, const Co
     return change_backup_record(
         context,
         repository,
-        [order = task.order, report, now = context.wall](BackupRecord& record) {
-            record_backup_report(record, order, report, now);
+        [order = task.order,
+         report,
+         started = WallTime{task.alloc.create_time()},
+         now = context.wall](BackupRecord& record) {
+            record_backup_report(record, order, report, started, now);
         },
         [ns = std::string(task.alloc.namespace_()),
          id = report.series,

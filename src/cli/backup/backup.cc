@@ -380,6 +380,48 @@ void print_schedule_after_restore(const Context& context, Api& api, const std::s
     }
 }
 
+Result<Value> start_restore_job(
+    const Context& context, Api& api, const std::string& name, const Value& body
+) {
+    auto started = api.put({"volume", "restore", name}, backup_query(context), body);
+    if (!started) {
+        return failure(
+            "Error restoring: {}{}",
+            started.error().message,
+            started.error().code == ErrorCode::NotFound
+                ? "\nUse -create to restore into a new host volume"
+                : ""
+        );
+    }
+    return started;
+}
+
+/// A helper task that cannot start fails its job. The servers then leave it out of the next one.
+Result<int> restore_in_place(
+    Context& context, Api& api, const std::string& name, const Value& body
+) {
+    NL_TRY(const Value first, start_restore_job(context, api, name, body));
+    NL_TRY(const int code, follow_backup_job(context, api, first));
+    if (code == 0) {
+        return 0;
+    }
+    NL_TRY_OR(
+        const Value allocations,
+        api.get({"job", Doc(first)["JobID"].text(), "allocations"}),
+        "Error reading allocations"
+    );
+    const bool lacks_helper = std::ranges::any_of(Doc(allocations).list(), [](Doc alloc) {
+        const Doc helper = alloc["TaskStates"]["database"];
+        return helper["Failed"].flag() && read_time(helper["StartedAt"]).is_zero();
+    });
+    if (!lacks_helper) {
+        return code;
+    }
+    context.line("The check cannot start, so the restore continues without it");
+    NL_TRY(const Value second, start_restore_job(context, api, name, body));
+    return follow_backup_job(context, api, second);
+}
+
 Result<int> run_volume_restore(Context& context, Api& api) {
     std::string name = context.argument(0);
     if (context.on("create") && context.text("type") == "csi") {
@@ -415,17 +457,7 @@ Result<int> run_volume_restore(Context& context, Api& api) {
     if (is_lost) {
         return restore_lost_volume(context, api, std::move(body));
     }
-    const auto started = api.put({"volume", "restore", name}, backup_query(context), body);
-    if (!started) {
-        return failure(
-            "Error restoring: {}{}",
-            started.error().message,
-            started.error().code == ErrorCode::NotFound
-                ? "\nUse -create to restore into a new host volume"
-                : ""
-        );
-    }
-    NL_TRY(const int code, follow_backup_job(context, api, *started));
+    NL_TRY(const int code, restore_in_place(context, api, name, body));
     if (code == 0) {
         print_schedule_after_restore(context, api, name);
     } else if (context.on("create")) {
@@ -608,7 +640,7 @@ void add_backup_commands(Registry& registry) {
         .bool_flag(
             "force",
             "Restore although the old node's database still writes, which stops it, or although "
-            "the restored one accepts no login."
+            "the restored one accepts no login or has no room next to the old files."
         )
         .text_flag("backup", "The ID of a backup or a volume, as shown by `volume backup -list`.")
         .text_flag(

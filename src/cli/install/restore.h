@@ -7,6 +7,12 @@
 
 namespace nl::cli {
 
+/// Fails if `config` gives the store's host volume another path than the argument of -restore. A
+/// rehearsal on a copy would otherwise stop the databases that use the original.
+Result<void> check_restore_store(
+    const Context& context, const agent::Config& config, const std::string& volume
+);
+
 /// Downloads the backup and writes the configuration. Returns false if an earlier run has done so.
 /// Fails if the machine belongs to a cluster.
 Result<bool> download_backup(

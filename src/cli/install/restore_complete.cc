@@ -5,6 +5,7 @@
 #include "cli/install/local_server.h"
 #include "cli/install/restore.h"
 #include "cli/operations/follow_operation.h"
+#include "cli/operations/restored_jobs.h"
 #include "cli/operator/operator_store.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/retry.h"
@@ -76,8 +77,8 @@ Result<void> remove_old_servers(Api& api, const agent::BackupManifest& manifest)
 }
 
 /// Other nodes may have survived with newer data, so only the old servers' volumes are restored.
-/// `target` is empty if this machine runs no node.
-Result<void> restore_server_volumes(
+/// `target` is empty if this machine runs no node. Returns the operation, or null.
+Result<Value> restore_server_volumes(
     Context& local,
     Api& api,
     const agent::BackupManifest& manifest,
@@ -119,8 +120,9 @@ Result<void> restore_server_volumes(
     NL_TRY(Value started, retry_for(local.env(), kRestoredAgentTimeout, [&] {
                return request_operation(api, "restore", body);
            }));
-    NL_TRY(const Value ended, follow_operation(local, api, std::move(started)));
-    return operation_result(ended);
+    NL_TRY(Value ended, follow_operation(local, api, std::move(started)));
+    NL_TRY_VOID(operation_result(ended));
+    return ended;
 }
 
 Result<void> print_steps_after_restore(
@@ -150,7 +152,8 @@ Result<void> print_steps_after_restore(
     return {};
 }
 
-Result<void> restore_through_api(
+/// Returns the operation that has restored the volumes, or null.
+Result<Value> restore_through_api(
     const Context& context, const install::Machine& machine, const agent::Config& config
 ) {
     const std::string data = machine.at(install::kInstalledData);
@@ -158,6 +161,7 @@ Result<void> restore_through_api(
     const agent::ClusterFiles files{machine.at(install::kInstalledClusterFiles)};
     NL_TRY(const Bytes json, io::read_file(data + agent::kRestoreManifestFile));
     NL_TRY(const auto manifest, wire::from_json<agent::BackupManifest>(json));
+    NL_TRY_VOID(check_restore_store(context, config, manifest.store_volume));
     Value store = Value::Map{{"Kind", "volume"}, {"Volume", manifest.store_volume}};
     if (manifest.store_volume.empty()) {
         NL_TRY(store, read_store(context, context.text("restore")));
@@ -184,10 +188,11 @@ Result<void> restore_through_api(
         const std::string own_id,
         install::is_node(config) ? own_node_id(*api) : Result<std::string>()
     );
-    NL_TRY_VOID(restore_server_volumes(local, *api, manifest, own_id, context));
+    NL_TRY(Value operation, restore_server_volumes(local, *api, manifest, own_id, context));
     NL_TRY_VOID(print_steps_after_restore(context, *api, own_id));
     NL_TRY_VOID(io::remove_file(data + agent::kRestoreManifestFile));
-    return io::sync_directory(data + "/server");
+    NL_TRY_VOID(io::sync_directory(data + "/server"));
+    return operation;
 }
 
 }  // namespace
@@ -205,7 +210,7 @@ Result<void> complete_restore(
         std::error_code missing;
         return std::filesystem::last_write_time(files.address(), missing);
     };
-    Result<void> done;
+    Result<Value> done;
     for (int restarts = 0; restarts <= kRestoreRestartsMax; ++restarts) {
         const auto started = agent_start_time();
         done = restore_through_api(context, machine, config);
@@ -220,7 +225,9 @@ Result<void> complete_restore(
             done.error().message
         );
     }
-    return {};
+    const Environment env = local_agent_environment(context, machine, files);
+    NL_TRY(const Context local, context.routed("job status", {}, &env));
+    return await_unchecked_databases(local, *done);
 }
 
 }  // namespace nl::cli

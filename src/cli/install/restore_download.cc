@@ -4,6 +4,7 @@
 #include "agent/backups/store_check.h"
 #include "agent/images/layer_store.h"
 #include "agent/managed_tls/ca_files.h"
+#include "api/backups/probe_name.h"
 #include "backup/cluster_probe.h"
 #include "base/strings.h"
 #include "cli/install/restore.h"
@@ -83,21 +84,23 @@ Result<RestoreSource> open_restore_source(const Context& context) {
 }
 
 /// The restored cluster would stop the original's databases through the store.
-Result<void> check_original_is_gone(const Context& context, drivers::OutputStore& store) {
+Result<void> check_original_is_gone(
+    const Context& context, drivers::OutputStore& store, std::string_view key
+) {
     if (context.on("force") || !backup::has_wal_archives(store)) {
         return {};
     }
     context.line("Checking that the original cluster is not running");
     NL_TRY_OR(
         const bool is_running,
-        backup::probe_cluster(store, context.env().sleep),
-        "cannot check whether the original cluster is running, which -force skips"
+        backup::probe_cluster(store, api::cluster_probe_name(key), context.env().sleep),
+        "cannot check whether the original cluster is running, for which the store must be writable"
     );
     if (is_running) {
         return failure(
             "the original cluster is still running, and archives its databases in this store. "
             "Nothing was changed. To rehearse, restore from a copy of the store. To replace that "
-            "cluster, switch it off, or add -force, which stops its databases"
+            "cluster, switch it off"
         );
     }
     return {};
@@ -180,6 +183,27 @@ std::string store_volume_config(
 
 }  // namespace
 
+Result<void> check_restore_store(
+    const Context& context, const agent::Config& config, const std::string& volume
+) {
+    if (!config.client || !config.client->host_volume.contains(volume)) {
+        return {};
+    }
+    const std::string path = config.client->host_volume.at(volume).path.value_or("");
+    std::error_code missing;
+    if (std::filesystem::equivalent(path, context.text("restore"), missing)) {
+        return {};
+    }
+    return failure(
+        "the restored cluster would use the store {} instead of {}, because a file in {} defines "
+        "host_volume \"{}\": change the path there",
+        path,
+        context.text("restore"),
+        install::kConfigDirectory,
+        volume
+    );
+}
+
 Result<bool> download_backup(
     const Context& context,
     const install::Machine& machine,
@@ -222,12 +246,13 @@ Result<bool> download_backup(
     if (source.directory.empty() || manifest.store_volume.empty()) {
         manifest.store_volume = source.directory.empty() ? "" : "store";
     }
+    NL_TRY_VOID(check_restore_store(context, found.others, manifest.store_volume));
     wanted.region = manifest.region;
     wanted.certificate_ttl = wanted.certificate_ttl.value_or(manifest.certificate_ttl);
     NL_TRY(const std::string config, install::first_config_text(machine, wanted, found.others));
     const std::string store_config = store_volume_config(found, manifest, source.directory);
 
-    NL_TRY_VOID(check_original_is_gone(context, *source.wal_store));
+    NL_TRY_VOID(check_original_is_gone(context, *source.wal_store, strings::trim(key)));
     context.line("Downloading the backup {}", id);
     NL_TRY_VOID(machine.create_directory(install::kInstalledData, 0711));
     NL_TRY_VOID(restore_layers(context, machine, *source.store, archive, manifest));

@@ -1,6 +1,7 @@
 // `node remove` starts the removal of a machine, which the leader executes, and follows it.
 #include "cli/cluster/rotate_ca.h"
 #include "cli/operations/follow_operation.h"
+#include "cli/operations/restored_jobs.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/quorum.h"
 #include "cli/requests/wait.h"
@@ -242,6 +243,7 @@ Result<int> follow_removal(Context& context, Api& api, Value operation) {
     NL_TRY_VOID_OR(
         operation_result(ended), "Error removing \"{}\"", Doc(ended)["MachineName"].text()
     );
+    NL_TRY_VOID_OR(await_unchecked_databases(context, ended), "Error");
     return 0;
 }
 

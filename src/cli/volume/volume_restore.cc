@@ -1,6 +1,7 @@
 #include "cli/volume/volume_restore.h"
 
 #include "cli/operations/follow_operation.h"
+#include "cli/operations/restored_jobs.h"
 #include "cli/volume/volume_move.h"
 
 #include <algorithm>
@@ -53,6 +54,7 @@ Result<int> restore_lost_volume(Context& context, Api& api, Value::Map source) {
     }
     NL_TRY(const Value ended, follow_operation(context, api, std::move(started)));
     NL_TRY_VOID_OR(operation_result(ended), "Error restoring");
+    NL_TRY_VOID_OR(await_unchecked_databases(context, ended), "Error");
     return 0;
 }
 

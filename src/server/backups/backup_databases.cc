@@ -92,23 +92,23 @@ bool has_streamed_backups(const state::Snapshot& snapshot, const std::string& no
            node->attributes.contains(model::kStreamedBackupsAttribute);
 }
 
-const model::Task* task_of_volume(
+std::optional<TaskInJob> task_of_volume(
     const state::Snapshot& snapshot, const BackupVolume& volume, const std::string& named
 ) {
     for (const VolumeTask& one : volume_tasks(snapshot, volume, named)) {
         if (const model::Task* task = task_in_group(one.alloc.group(), volume, one.task)) {
-            return task;
+            return TaskInJob{one.alloc.job(), one.alloc.group(), *task};
         }
     }
     for (const state::JobRow& row : snapshot.jobs(volume.namespace_)) {
         for (const model::TaskGroup& group : row.job->task_groups) {
             const model::Task* task = task_in_group(group, volume, named);
             if (task != nullptr && row.job->parent_id.empty() && !is_backup_job(*row.job)) {
-                return task;
+                return TaskInJob{*row.job, group, *task};
             }
         }
     }
-    return nullptr;
+    return std::nullopt;
 }
 
 }  // namespace nl::server

@@ -6,6 +6,7 @@
 #include "server/backups/backup_volumes.h"
 
 #include <memory>
+#include <optional>
 #include <string>
 
 namespace nl::server {
@@ -36,9 +37,14 @@ bool has_database_backups(const state::Snapshot& snapshot, const std::string& no
 /// Returns true if the node and all servers support streamed base backups and verified restores.
 bool has_streamed_backups(const state::Snapshot& snapshot, const std::string& node_id);
 
+struct TaskInJob {
+    const model::Job& job;
+    const model::TaskGroup& group;
+    const model::Task& task;
+};
 /// Returns the task whose image and user can check a copy of the volume: the one called `named`, or
-/// else one that mounts it. A running job is preferred to a stopped one. Null if there is none.
-const model::Task* task_of_volume(
+/// else one that mounts it. A running job is preferred to a stopped one.
+std::optional<TaskInJob> task_of_volume(
     const state::Snapshot& snapshot, const BackupVolume& volume, const std::string& named
 );
 

@@ -2,9 +2,12 @@
 
 #include "base/value_access.h"
 #include "jobspec/driver_options.h"
+#include "model/allocation/end_reason.h"
 #include "server/backups/backup_databases.h"
 #include "server/backups/backup_jobs.h"
+#include "server/backups/configuration_files.h"
 #include "state/features.h"
+#include "wire/json.h"
 
 #include <fmt/format.h>
 
@@ -94,10 +97,62 @@ std::string helper_obstacle(
     return "";
 }
 
+std::string helper_failure_of_last_restore(
+    const state::Snapshot& snapshot, const std::string& ns, const model::BackupOrder& order
+) {
+    const model::Job* last = nullptr;
+    for (const state::JobRow& row :
+         snapshot.jobs(ns, backup_job_prefix(order.type, order.name) + order.action)) {
+        const auto other = backup_order(*row.job);
+        const bool is_later = last == nullptr || last->submit_time < row.job->submit_time;
+        last = other && other->node_id == order.node_id && is_later ? row.job.get() : last;
+    }
+    return last == nullptr ? "" : helper_start_failure(snapshot, ns, last->id);
+}
+
+/// The helper may not read the job's variables, so a template with actions becomes an empty file,
+/// which the backup task fills (model::BackupPermit::check_files).
+Value::List helper_templates(const ConfigurationFiles& files) {
+    Value::List out;
+    for (model::Template file : files.templates) {
+        file.embedded_tmpl = is_literal_template(file) ? file.embedded_tmpl : "\n";
+        file.change_mode = "noop";
+        file.change_signal.clear();
+        file.change_script = {};
+        file.wait = {};
+        out.push_back(wire::to_value(file));
+    }
+    return out;
+}
+
+void add_helper_mounts(const ConfigurationFiles& files, bool is_engine, ValueMap& config) {
+    Value::List mounts;
+    for (const auto& [source, target] : files.mounts) {
+        if (is_engine) {
+            mounts.emplace_back(fmt::format("{}:{}:ro", source, target));
+        } else {
+            mounts.emplace_back(ValueMap{
+                {"type", "bind"},
+                {"source", source},
+                {"target", target},
+                {"options", Value::List{"rbind", "ro"}}
+            });
+        }
+    }
+    if (!mounts.empty()) {
+        config[is_engine ? "volumes" : "mounts"] = std::move(mounts);
+    }
+}
+
 /// Returns an idle task with the image, user and environment of `source`, in which the backup task
 /// has commands run. It gets none of the volumes, secrets and privileges of `source`. It must
 /// not get an identity token either, with which it could request the keys.
-Value helper_task(const model::Task& source, std::int64_t memory) {
+Value helper_task(
+    const model::Task& source,
+    HelperPurpose purpose,
+    std::int64_t memory,
+    const ConfigurationFiles& files
+) {
     const Value idle = "trap 'exit 0' TERM; while :; do sleep 3600 & wait $!; done";
     ValueMap config;
     if (jobspec::isolation_of(source.driver) == jobspec::DriverIsolation::Image) {
@@ -108,11 +163,24 @@ Value helper_task(const model::Task& source, std::int64_t memory) {
             }
         }
         config["entrypoint"] = Value::List{"/bin/sh", "-c", idle};
-        if (source.driver == "docker" || source.driver == "podman") {
+        const bool is_engine = source.driver == "docker" || source.driver == "podman";
+        if (is_engine) {
             config["network_mode"] = "none";
         }
+        add_helper_mounts(files, is_engine, config);
     } else {
         config = {{"command", "/bin/sh"}, {"args", Value::List{"-c", idle}}};
+    }
+    ValueMap resources{{"CPU", 1}, {"MemoryMB", memory}};
+    if (purpose != HelperPurpose::Stream) {
+        resources["MemoryMaxMB"] = source.resources ? source.resources->memory_max_mb : 0;
+        if (const auto at = source.config.find("memory_hard_limit"); at != source.config.end()) {
+            config.insert(*at);
+        }
+    }
+    Value::List artifacts;
+    for (const model::TaskArtifact& artifact : files.artifacts) {
+        artifacts.push_back(wire::to_value(artifact));
     }
     ValueMap env;
     for (const auto& [name, value] : source.env) {
@@ -126,12 +194,27 @@ Value helper_task(const model::Task& source, std::int64_t memory) {
         {"Env", std::move(env)},
         {"KillSignal", "SIGTERM"},
         {"Lifecycle", ValueMap{{"Hook", "prestart"}, {"Sidecar", true}}},
-        {"Resources", ValueMap{{"CPU", 1}, {"MemoryMB", memory}}},
+        {"Resources", std::move(resources)},
+        {"Templates", helper_templates(files)},
+        {"Artifacts", std::move(artifacts)},
         {"LogConfig", ValueMap{{"MaxFiles", 1}, {"MaxFileSizeMB", 1}}},
     };
 }
 
 }  // namespace
+
+std::string helper_start_failure(
+    const state::Snapshot& snapshot, const std::string& ns, const std::string& job_id
+) {
+    for (const state::AllocView alloc : snapshot.allocs_of_job(ns, job_id)) {
+        const auto& tasks = alloc.task_states();
+        const auto helper = tasks.find(kBackupHelperTask);
+        if (helper != tasks.end() && helper->second.failed && helper->second.started_at.is_zero()) {
+            return "the helper task did not start: " + model::end_reason(tasks);
+        }
+    }
+    return "";
+}
 
 BackupHelper backup_helper(
     const state::Snapshot& snapshot, const std::string& ns, const model::BackupOrder& order
@@ -141,17 +224,28 @@ BackupHelper backup_helper(
     if (purpose == HelperPurpose::None) {
         return {};
     }
-    const model::Task* source = task_of_volume(snapshot, from, order.plan.task);
-    if (source == nullptr) {
+    const auto found = task_of_volume(snapshot, from, order.plan.task);
+    if (!found) {
         return {.missing_reason = "no job mounts the volume, so the database's image is unknown"};
     }
-    const std::int64_t own = source->resources ? source->resources->memory_mb : 0;
+    const model::Task& source = found->task;
+    const std::int64_t own = source.resources ? source.resources->memory_mb : 0;
     const std::int64_t memory = purpose == HelperPurpose::Stream ? kStreamHelperMegabytes
                                 : own > 0                        ? own
                                                                  : kHelperMemoryMegabytes;
-    std::string obstacle = helper_obstacle(snapshot, order, purpose, *source, memory);
-    return obstacle.empty() ? BackupHelper{.task = helper_task(*source, memory)}
-                            : BackupHelper{.missing_reason = std::move(obstacle)};
+    std::string obstacle = helper_obstacle(snapshot, order, purpose, source, memory);
+    if (obstacle.empty() && order.action == model::kRestoreBackup) {
+        obstacle = helper_failure_of_last_restore(snapshot, ns, order);
+    }
+    if (!obstacle.empty()) {
+        return {.missing_reason = std::move(obstacle)};
+    }
+    const bool starts_postgres = purpose != HelperPurpose::Stream &&
+                                 declared_database(snapshot, from, order.plan) == model::kPostgres;
+    const ConfigurationFiles files = starts_postgres
+                                         ? configuration_files(source, !order.plan.check.empty())
+                                         : ConfigurationFiles{};
+    return {.task = helper_task(source, purpose, memory, files)};
 }
 
 }  // namespace nl::server

@@ -16,6 +16,12 @@ struct BackupHelper {
     std::string missing_reason{};
 };
 
+/// Returns why the job's helper failed to start, which has kept the job from doing anything, or "".
+/// The next restore of that volume goes without a helper.
+std::string helper_start_failure(
+    const state::Snapshot& snapshot, const std::string& ns, const std::string& job_id
+);
+
 BackupHelper backup_helper(
     const state::Snapshot& snapshot, const std::string& ns, const model::BackupOrder& order
 );

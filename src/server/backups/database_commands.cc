@@ -10,6 +10,7 @@ namespace {
 
 constexpr std::string_view kPostgresPrelude = R"sh(
 for bin in /usr/lib/postgresql/*/bin; do PATH="$PATH:$bin"; done
+[ ! -r "$POSTGRES_USER_FILE" ] || read -r POSTGRES_USER < "$POSTGRES_USER_FILE" || :
 export PGUSER="${PGUSER:-${POSTGRES_USER:-postgres}}" PGCONNECT_TIMEOUT=10
 export PGPASSWORD="${PGPASSWORD:-$POSTGRES_PASSWORD}"
 sql() { psql -XqAtw -v ON_ERROR_STOP=1 -d postgres "$@"; }
@@ -40,7 +41,7 @@ while [ -n "$rest" ]; do
   next=${rest%%/*}
   mkdir -p "$to"
   find "$from" -mindepth 1 -maxdepth 1 ! -name "$next" ! -name lost+found ! -name .nomad-restore \
-    -exec sh -c 'cp -a "$@" "$0"' "$to" {} +
+    ! -name pgsql_tmp.before-restore -exec sh -c 'cp -a "$@" "$0"' "$to" {} +
   from=$from/$next to=$to/$next rest=${rest#"$next"}
   rest=${rest#/}
 done
@@ -80,16 +81,27 @@ exec psql -XqAtw -d postgres -c "select pg_drop_replication_slot(slot_name)
   from pg_replication_slots where slot_name = 'nomad_lite_archive'"
 )sh";
 
-// Only the standard error of a command is reported.
+// Only the standard error of a command is reported. While `obstacle` is set, a failure is not the
+// backup's fault. A node that runs out of memory kills these processes first.
 constexpr std::string_view kHelperPrelude = R"sh(
 exec >&2
+obstacle="the helper task cannot use the restored files"
+clean_up() { :; }
+trap 'code=$?; set +e; clean_up
+  [ $code = 0 ] || [ -z "$obstacle" ] || printf "%s%.300s\n" "$not_run" "$obstacle"; exit $code' EXIT
+{ echo 1000 > /proc/self/oom_score_adj; } 2> /dev/null || :
 cd "$NOMAD_ALLOC_DIR/$work"
 data=$PWD/$1
 shift
+[ ! -r "$variables" ] || while IFS= read -r line; do export "$line"; done < "$variables"
+obstacle=
 )sh";
 
-// The copy must not act as the original, so it has no network, archiving or subscriptions.
+// The copy must not act as the original, so it has no network, archiving or subscriptions. The
+// job's settings come first, so that these override them. If they name a file that the helper
+// lacks, the data directory's own configuration may still do.
 constexpr std::string_view kScratchServerPrelude = R"sh(
+obstacle="the helper task cannot write to /tmp"
 owner=$(stat -c %u:%g "$data")
 as_owner() {
   if [ "$(id -u)" != 0 ]; then "$@"
@@ -100,36 +112,82 @@ unset PGHOSTADDR PGDATABASE
 PGHOST=$(mktemp -d /tmp/postgres.XXXXXX)
 export PGHOST PGPORT=5432
 echo 'local all all trust' > "$PGHOST/hba"
+log=$PGHOST/log
 [ "$(id -u)" != 0 ] || chown -R "$owner" "$PGHOST"
+obstacle=
+server() {
+  [ ! -r "$settings" ] || while IFS= read -r line; do set -- "$@" -c "$line"; done < "$settings"
+  as_owner postgres "$@" -D "$data" -c data_directory="$data" -h '' -k "$PGHOST" -p "$PGPORT" \
+    -c hba_file="$PGHOST/hba" -c external_pid_file="$PGHOST/pid" -c ssl=off -c fsync=off \
+    -c archive_mode=off -c archive_cleanup_command= -c max_logical_replication_workers=0 \
+    -c synchronous_standby_names= -c wal_keep_size=256MB -c restart_after_crash=off \
+    -c statement_timeout=0 -c default_transaction_read_only=off -c logging_collector=off \
+    -c log_destination=stderr -c log_line_prefix= -c log_min_messages=warning -c lc_messages=C $single
+}
+single=
+has_configuration() { server -C port > /dev/null 2> "$log"; }
+has_configuration || settings=
+first_fatal() {
+  grep -E '(FATAL|PANIC): |terminated by signal' "$log" | grep -v 'the database system is' | head -n 1
+}
 start() {
   rm -f "$data/postmaster.pid"
-  as_owner pg_ctl start -s -t 86400 -D "$data" -l "$PGHOST/log" -o "-h '' -k $PGHOST -p $PGPORT \
-    -c hba_file=$PGHOST/hba -c ssl=off -c fsync=off -c archive_mode=off -c logging_collector=off \
-    -c max_logical_replication_workers=0 -c synchronous_standby_names=" || :
+  server < /dev/null > "$log" 2>&1 &
   until pg_isready -q -d postgres; do
-    [ -e "$data/postmaster.pid" ] || { tail -n 4 "$PGHOST/log"; return 1; }
+    kill -0 $! 2> /dev/null || { explain_exit; return 1; }
     sleep 0.2
   done
 }
+explain_exit() {
+  fatal=$(first_fatal)
+  case $fatal in
+    '') obstacle="PostgreSQL exited: $(tail -n 1 "$log")" ;;
+    *'Permission denied'* | *'wrong ownership'* | *'shared memory'* | *semaphores* | \
+      *'could not load'* | *'could not access file'* | *'configuration file'* | \
+      *'maximum number of'* | *'parameter settings'* | *'too many replication slots'*) obstacle=$fatal ;;
+    *) printf '%.400s\n' "$fatal" ;;
+  esac
+}
 stop() { as_owner pg_ctl stop -s -t 86400 -D "$data" -m "$1"; }
-trap 'stop immediate 2> /dev/null || :; rm -r "$PGHOST"' EXIT
+clean_up() {
+  limits='by signal 9|No space left|quota exceeded|out of memory|Cannot allocate memory'
+  obstacle=${obstacle:-$(grep -E "$limits" "$log" | head -n 1)}
+  stop immediate 2> /dev/null
+  rm -r "$PGHOST"
+}
+)sh";
+
+// The job may take the role's name from a source that the servers cannot read, such as Vault. The
+// role with the OID 10 is the superuser that initdb has created.
+constexpr std::string_view kSuperuserPrelude = R"sh(
+become_superuser() {
+  [ "$(sql -c 'show is_superuser' 2> /dev/null)" != on ] || return 0
+  stop fast
+  role=$(single=template1; echo 'select rolname from pg_authid where oid = 10' |
+    server --single 2> "$log" | sed -n 's/.*rolname = "\(.*\)".*/\1/p')
+  PGUSER=${role:-$PGUSER}
+  start
+}
+lacks_files() { echo "PostgreSQL does not start without its job's own files: $(head -n 1 "$log")"; }
 )sh";
 
 constexpr std::string_view kPostgresCheckScript = R"sh(
+has_configuration || { obstacle=$(lacks_files); exit 1; }
 start
+become_superuser
 pg_amcheck --all --install-missing --heapallindexed
 "$@"
 )sh";
 
-// What the helper lacks, such as files and variables from templates, says nothing about the backup.
+// Unlike an obstacle, the file `unverified` means that the restored files are still usable.
 constexpr std::string_view kLoginScript = R"sh(
 cannot_tell() { echo "$1" > "$NOMAD_ALLOC_DIR/unverified"; exit 0; }
-as_owner postgres -D "$data" -C port > /dev/null ||
-  cannot_tell "PostgreSQL does not start without its job's own files and settings"
+has_configuration || cannot_tell "$(lacks_files)"
 password=$(cat "$NOMAD_ALLOC_DIR/password" 2> /dev/null) || :
 database=${POSTGRES_DB:-$PGUSER}
 [ -z "$password" ] || printf 'local template1 all trust\nlocal all all md5\n' > "$PGHOST/hba"
 start
+[ -n "$password" ] || become_superuser
 query() { PGDATABASE=$1 psql -XqAtw -c 'select count(*) from information_schema.tables' > /dev/null; }
 if [ -n "$password" ]; then
   export PGPASSWORD="$password"
@@ -142,7 +200,7 @@ elif names=$(sql -c 'select datname from pg_database where datallowconn'); then
   echo "$names" | while IFS= read -r name; do query "$name" || exit; done
 else
   stop fast
-  cannot_tell "it has recovered, but the job's env block names no role that can log in"
+  cannot_tell "it has recovered, but its superuser cannot log in to the database postgres"
 fi
 stop fast
 )sh";
@@ -156,7 +214,7 @@ else redis-check-rdb dump.rdb; fi
 // The dump has no roles. They change rarely, so they are read from the copied files.
 constexpr std::string_view kLoadDumpScript = R"sh(
 database=${POSTGRES_DB:-$PGUSER}
-start 2> /dev/null || { as_owner pg_resetwal -f "$data"; start; }
+start 2> /dev/null || { obstacle=; as_owner pg_resetwal -f "$data"; start; }
 pg_dumpall --roles-only > "$PGHOST/roles.sql"
 names=$(sql -c "select datname from pg_database where not datistemplate and datname <> 'postgres'")
 if [ -n "$names" ] && [ "$names" != "$database" ]; then
@@ -225,18 +283,29 @@ std::vector<std::string> helper_command(
     if (which != "load" && which != "check" && which != "login") {
         return {};
     }
+    const std::string names = fmt::format(
+        " not_run='{}' variables=$NOMAD_SECRETS_DIR/{} settings=$NOMAD_SECRETS_DIR/{}",
+        which == "load" ? "" : model::kCheckNotRunPrefix,
+        model::kCheckVariablesFile,
+        model::kCheckSettingsFile
+    );
     if (database == model::kPostgres) {
         const std::string_view script = which == "load"    ? kLoadDumpScript
                                         : which == "login" ? kLoginScript
                                                            : kPostgresCheckScript;
         return database_script(
             model::kScratchDirectory,
-            {kHelperPrelude, kPostgresPrelude, kScratchServerPrelude, script},
+            {names,
+             kHelperPrelude,
+             kPostgresPrelude,
+             kScratchServerPrelude,
+             kSuperuserPrelude,
+             script},
             arguments
         );
     }
     const std::string_view script = database == model::kRedis ? kRedisCheckScript : "\"$@\"";
-    return database_script(model::kScratchDirectory, {kHelperPrelude, script}, arguments);
+    return database_script(model::kScratchDirectory, {names, kHelperPrelude, script}, arguments);
 }
 
 }  // namespace nl::server

@@ -24,7 +24,8 @@ std::vector<std::string> postgres_command(
 
 /// Returns the command `which` for the helper task of a backup job, or nothing. It works on
 /// `kScratchDirectory` in the allocation's shared directory. `data` is the path of PostgreSQL's
-/// data directory in it.
+/// data directory in it. A check that fails for a reason other than the backup prints
+/// model::kCheckNotRunPrefix and that reason.
 /// - "check" runs the database's check, and then the user's `check` if there is one.
 /// - "login" lets PostgreSQL recover, logs in and runs a query. If the shared directory has
 ///   `kPasswordFile`, it logs in as the application, and first gives the role that password if

@@ -2,6 +2,7 @@
 // a time. A volume's row names the target, has the state "restoring" and keeps the lost node in
 // stale_node_id, which preserves the backup schedule on either node. The restore job's report makes
 // the row ready. A rollback puts the original row back, so a node that returns still has its data.
+#include "server/backups/backup_helper.h"
 #include "server/backups/backup_jobs.h"
 #include "server/nodes/node_evals.h"
 #include "server/operations/operation_list.h"
@@ -191,9 +192,7 @@ OperationStep OperationMachine::restore_next_volume() {
     }
     op_.error = "some volumes were not restored";
     if (removes_after_restores()) {
-        op_.error += fmt::format(
-            ", so \"{}\" was not removed; -force removes it without them", op_.machine_name
-        );
+        op_.error += fmt::format(", so \"{}\" was not removed", op_.machine_name);
     }
     return finish(status::kFailed);
 }
@@ -306,6 +305,11 @@ OperationStep OperationMachine::run_restore(model::OperationVolume& volume) {
     order.replace = true;
     if (auto step = run_backup_job(row->namespace_, order)) {
         return *step;
+    }
+    if (!helper_start_failure(*snapshot_, row->namespace_, op_.job_id).empty()) {
+        // The next job has no helper, so this happens only once.
+        op_.job_id.clear();
+        return store();
     }
     return give_up(fmt::format("the job {} failed", op_.job_id));
 }

@@ -29,7 +29,7 @@ constexpr auto kConditionRules = std::to_array<ConditionRule>({
     {ConditionKind::ReceiverFails, "receiver-fails", "server", verdicts::Word::Degraded, NoticeKind::NodeProblem, minutes(10), "accepts notifications again"},
     {ConditionKind::CertificateExpires, "certificate-expires", "certificate", verdicts::Word::Degraded, NoticeKind::CertificateExpires, {}, "was renewed, or is no longer used"},
     {ConditionKind::BackupFailed, "backup-failed", "backup", verdicts::Word::Failed, NoticeKind::JobFailed, {}, "no longer fails"},
-    {ConditionKind::NotArchived, "not-archived", "volume", verdicts::Word::Degraded, NoticeKind::JobFailed, seconds(30), "is being archived again"},
+    {ConditionKind::NotArchived, "not-archived", "volume", verdicts::Word::Degraded, NoticeKind::JobFailed, seconds(30), "no longer has this problem with its backups"},
 });
 // clang-format on
 

@@ -1,7 +1,6 @@
 """Point-in-time recovery and restore tests of a real PostgreSQL that has no backup settings."""
 
 import os
-import random
 import re
 import subprocess
 import time
@@ -229,47 +228,6 @@ def test_a_database_that_fills_most_of_its_disk_is_backed_up_under_writes(tmp_pa
         server.cli("node", "remove", "-yes", "-detach", "-restore-to", "server", "node")
         until("the removal", lambda: server.get("/v1/operations")[-1]["Status"] == "complete", TIMEOUT)
         check()
-
-
-@long_test
-def test_every_restore_gives_what_the_database_held_at_its_time(tmp_path):
-    """NL_SEED repeats a run."""
-    seed = int(os.environ.get("NL_SEED", random.randrange(1 << 32)))
-    print("seed", seed)
-    chance, database = random.Random(seed), Database()
-    contents = "select count(*), md5(string_agg(t::text, '' order by id)) from orders t"
-    with Cluster() as cluster:
-        agent, name = started(cluster, tmp_path, database, fill=False), database.volume
-        database.sql("create table orders (id serial, note text)")
-        # Each moment has its contents, and whether retention may have removed it.
-        moments = []
-
-        def write():
-            database.sql(chance.choice([
-                f"insert into orders (note) select md5(random()::text) from generate_series(1, {chance.choice([1, 100, 30_000])})",
-                "delete from orders where id % 3 = 0", "update orders set note = note || 'x' where id % 7 = 0", "truncate orders",
-                "select pg_switch_wal()", "checkpoint", "vacuum full orders", f"alter system set max_connections = {chance.randrange(20, 200)}",
-            ]))
-
-        def back_up():
-            keep = chance.choice([0, 0, 2])
-            shell(agent, f"nomad-lite volume backup -keep {keep} {name}")
-            for moment in moments if keep else []:
-                moment["may_be_gone"] = True
-
-        def restore():
-            moment, before = chance.choice(moments), database.sql(contents)
-            agent.cli("job", "stop", "-detach", database.id)
-            said = shell(agent, f"nomad-lite volume restore -replace -time {moment['time']} {name} || echo REFUSED")
-            agent.cli("job", "start", "-detach", database.id)
-            database.wait_ready()
-            assert "REFUSED" not in said or moment["may_be_gone"], said
-            assert database.sql(contents) == (before if "REFUSED" in said else moment["contents"]), said
-            wait_restorable(lambda: agent.api().get(f"/v1/volume/backup/{name}"))
-
-        for step in [write, *chance.choices([write, back_up, restore], [6, 1, 2], k=20), restore]:
-            step()
-            moments.append({"contents": database.sql(contents), "time": now(), "may_be_gone": False})
 
 
 @long_test

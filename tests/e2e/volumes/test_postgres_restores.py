@@ -4,9 +4,10 @@ import re
 from pathlib import Path
 
 import pytest
-from backup_support import TIMEOUT, shell, wait_status
+from backup_support import TIMEOUT, backup_agent, shell, wait_status
 from harness import Cluster, until
 from postgres_support import IS_USABLE, Database, data_directory, started
+from private_network import long_test
 
 pytestmark = pytest.mark.skipif(not IS_USABLE, reason="needs root, restic and PostgreSQL")
 
@@ -56,3 +57,28 @@ def test_a_dropped_database_comes_back_with_its_password_and_a_hole_is_repaired(
         agent.cli("job", "stop", "-detach", database.id)
         shell(agent, f"nomad-lite volume restore -replace {name}")
         assert (data_directory(agent, name) / "link").readlink() == Path("PG_VERSION")
+
+
+@long_test
+def test_the_check_gets_a_rendered_configuration_and_names_the_fault_of_a_backup(tmp_path):
+    template = """template {
+        destination = "local/shop.conf"
+        data        = "{{ with nomadVar \\"nomad/jobs/shop-postgres\\" }}max_prepared_transactions = {{ .limit }}{{ end }}"
+      }
+      resources {"""
+    with Cluster() as cluster:
+        database = Database(options="-c config_file=/local/shop.conf")
+        agent, name = backup_agent(cluster, shared=tmp_path / "shared"), database.volume
+        agent.cli("var", "put", f"nomad/jobs/{database.id}", "limit=7")
+        agent.cli("job", "run", "-detach", "-", input=database.job.replace("resources {", template))
+        wait_status(agent, name, "the first base backup", lambda status: status["LastBackupID"])
+        shell(agent, f"nomad-lite volume backup -test -check '! grep 7 /local/shop.conf' {name}")
+        database.sql("begin", "prepare transaction 'open'")
+        shell(agent, f"nomad-lite volume backup {name}; nomad-lite volume backup -test {name}")
+
+        (data_directory(agent, name) / "PG_VERSION").write_text("damaged")
+        agent.cli("job", "stop", "-detach", database.id)
+        until("the database to stop", lambda: not (data_directory(agent, name) / "postmaster.pid").exists())
+        backup = re.search(r" as (\w+):", shell(agent, f"nomad-lite volume backup {name}"))[1]
+        said = shell(agent, f"nomad-lite volume restore -replace -backup {backup} {name}", fails=True)
+        assert re.search("FATAL: .* is not a valid data directory. The volume is unchanged", said), said

@@ -1,0 +1,216 @@
+"""The good backups of a Compose project's PostgreSQL restore, and checking them harms nothing."""
+
+import concurrent.futures
+import contextlib
+import os
+import random
+import re
+import shutil
+import threading
+from pathlib import Path
+
+import pytest
+from backup_support import TIMEOUT
+from compose_database import AMPLE_MEGABYTES, LAYOUTS, ROLES, SETTINGS, VOLUME, DatabaseMachine, Shop
+from harness import BINARY, POLL, earlier_release, until
+from postgres_support import IS_USABLE
+from private_network import long_test
+
+pytestmark = pytest.mark.skipif(not (IS_USABLE and shutil.which("dockerd")), reason="needs root, restic, Docker and PostgreSQL")
+
+CHECKED = "logged in to the restored database"
+CONTENTS = "select count(*), md5(string_agg(t::text, '' order by id)) from orders t"
+ORDINARY = (LAYOUTS["root"], ROLES[".env"], SETTINGS["arguments"], {"user": "999:999"})
+
+
+@pytest.mark.parametrize(("commit", "settings"), [("6f2c3d3", "include"), ("fa9d3bb", "config_file")])
+def test_the_backup_and_archive_of_an_earlier_release(commit, settings):
+    if not earlier_release(commit):
+        pytest.skip(f"NL_OLD_BINARY does not name {commit}")
+    with Shop(LAYOUTS["root"], ROLES[".env"], SETTINGS[settings], {"user": "999:999"}) as shop:
+        machine = DatabaseMachine(shop, earlier_release(commit)).install_server().deploy().archive()
+        machine.sql("alter system set work_mem = '5MB'", "insert into orders (note) values ('only in the archive')")
+        machine.nomad("job", "stop", "-detach", "shop")
+        until("the archiver's last upload", lambda: all(one["ClientStatus"] != "running" for one in machine.get("/v1/allocations")), TIMEOUT)
+        machine.upgrade()
+        said = machine.restore_in_place()
+        assert CHECKED in said and "takes them back: work_mem." in said and "are kept" not in said, said
+        assert machine.sql("select note from orders", "select gid from pg_prepared_xacts") == "only in the archive\nopen"
+
+
+@contextlib.contextmanager
+def repeating(action):
+    """Calls `action` again and again during the block, and passes on its exception."""
+    done = threading.Event()
+
+    def repeat():
+        while not done.wait(POLL):
+            action()
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        repeated = pool.submit(repeat)
+        try:
+            yield
+        finally:
+            done.set()
+            repeated.result()
+
+
+def on_second_machine(shop):
+    """Returns the server, and the node that has the archived database."""
+    server = DatabaseMachine(shop).install_server()
+    node = DatabaseMachine(shop).install(*server.invite())
+    until("the nodes", lambda: len(server.ready_nodes()) == 2)
+    server.nomad("node", "eligibility", "-disable", "-self")
+    server.deploy(node).nomad("node", "eligibility", "-enable", "-self")
+    return server.archive(), node
+
+
+class RandomHistory:
+    """Changes, backs up and restores a database, and remembers what it held after each step."""
+
+    def __init__(self, rng, server, host):
+        self.rng, self.server, self.host, self.moments = rng, server, host, []
+
+    def run(self, count):
+        for step in [self.write, *self.rng.choices([self.write, self.back_up, self.go_back], [6, 1, 2], k=count)]:
+            step()
+            self.moments.append({"contents": self.host.sql(CONTENTS), "time": self.host.sql("select now()"), "may_be_gone": False})
+
+    def write(self):
+        self.host.sql(self.rng.choice([
+            f"insert into orders (note) select md5(random()::text) from generate_series(1, {self.rng.choice([1, 100, 30_000])})",
+            "delete from orders where id % 3 = 0", "update orders set note = note || 'x' where id % 7 = 0", "truncate orders",
+            "select pg_switch_wal()", "checkpoint", "vacuum full orders", f"alter system set max_connections = {self.rng.randrange(20, 200)}",
+        ]), "insert into orders default values")
+
+    def back_up(self):
+        keep = self.rng.choice([0, 0, 2])
+        self.server.nomad("volume", "backup", "-keep", keep, VOLUME)
+        for moment in self.moments if keep else []:
+            moment["may_be_gone"] = True
+
+    def go_back(self):
+        moment, before = self.rng.choice(self.moments), self.host.sql(CONTENTS)
+        said = self.server.restore_in_place("-time", moment["time"], code=None, host=self.host)
+        assert CHECKED in said or moment["may_be_gone"], said
+        assert self.host.sql(CONTENTS) == (moment["contents"] if CHECKED in said else before), said
+        self.server.wait_archived()
+
+
+def replace_machine(shop, server, host, command):
+    """Loses `host`. Returns the machine that has the database afterwards, and the command's output."""
+    if command == "install -restore":
+        (shop.project / "key").write_text(server.cli("cluster", "backup", "-key").stdout)
+        host.halt()
+        new, words = DatabaseMachine(shop), ("install", "-restore", str(shop.store), "-key", "key")
+        return new, new.install(*words).nomad(*words)
+    host.halt()
+    until("the node to be down", lambda: server.ready_nodes() == [server.name])
+    return server, server.nomad(*command.split(), server.name, host.name if command.startswith("node") else VOLUME)
+
+
+@long_test
+@pytest.mark.parametrize("seed", os.environ.get("NL_SEED", str(random.randrange(1 << 32))).split())
+def test_every_restore_gives_what_the_database_held_at_its_time(seed):
+    """NL_SEED repeats runs, and NL_RESTORE_STEPS sets their length."""
+    rng = random.Random(int(seed))
+    layout, role, settings = (rng.choice(list(table)) for table in (LAYOUTS, ROLES, SETTINGS))
+    keys = rng.choice([{}, {"user": "999:999"}]) | rng.choice([{}, {}, {"mem_reservation": "16m"}])
+    is_tight = rng.random() < 0.4
+    command = rng.choice(["volume restore -replace", "volume restore -to", "node remove -yes -restore-to", "install -restore"])
+    print(f"{seed=} {layout=} {role=} {settings=} {keys=} {is_tight=} {command=}")
+    with Shop(LAYOUTS[layout], ROLES[role], SETTINGS[settings], keys) as shop:
+        server, host = on_second_machine(shop) if command.endswith("-to") else [DatabaseMachine(shop).install_server().deploy().archive()] * 2
+        RandomHistory(rng, server, host).run(int(os.environ.get("NL_RESTORE_STEPS", "20")))
+        if command == "install -restore":
+            server.nomad("cluster", "backup")
+        if is_tight:
+            # 30 MB of WAL become 320 MB of pages.
+            host.sql("create table wide with (fillfactor = 10) as select repeat('x', 700) from generate_series(1, 40000)")
+            host.leave_free(320)
+        contents = host.sql("alter system set work_mem = '5MB'", "insert into orders default values", CONTENTS)
+        server.wait_archived()
+
+        def check_disk():
+            assert shutil.disk_usage(host.disk).free > 32 << 20, "the restore test fills the database's disk"
+
+        with repeating(check_disk):
+            said = server.nomad("volume", "backup", "-test", VOLUME, code=int(is_tight))
+        assert re.search("could not run: .*disk" if is_tight else "The test passed", said), said
+        if command != "volume restore -replace":
+            host, said = replace_machine(shop, server, host, command)
+            assert CHECKED in said, said
+        elif is_tight:
+            assert "-force, which deletes the old files" in server.restore_in_place(code=1) and host.sql(CONTENTS) == contents
+            said = server.restore_in_place("-force")
+        else:
+            assert CHECKED in (said := server.restore_in_place()), said
+        host.wait_database()
+        assert host.sql(CONTENTS) == contents and "work_mem" in said, said
+
+
+@long_test
+def test_a_check_that_cannot_run_blocks_nothing_and_keeps_the_old_files():
+    with Shop(*ORDINARY) as shop:
+        machine = DatabaseMachine(shop).install_server().deploy().archive()
+        machine.sql("insert into orders default values")
+        report_low_memory(machine)
+        assert "of memory left" in machine.nomad("volume", "backup", "-test", VOLUME, code=1)
+        until("the condition", lambda: "the last restore test could not run" in machine.nomad("top", code=None))
+        said = machine.restore_in_place()
+        machine.run("umount", "/proc/meminfo")
+        kept = Path(re.search(r"was not checked.*of memory left.*rm -r '(.*)'", said, re.S)[1])
+        assert (kept / "PG_VERSION").exists() and machine.sql("select count(*) from orders") == "1"
+
+        # The old files are in no backup, and a user's command sees no secret.
+        machine.wait_archived()
+        machine.nomad("volume", "backup", VOLUME)
+        check = f'test ! -e {kept.parent.name} && test "$POSTGRES_USER" = app && ! env | grep s[e]same && ! grep -rs s[e]same /secrets /local'
+        machine.nomad("volume", "backup", "-test", "-check", check, VOLUME)
+        until("the condition to end", lambda: "PROBLEMS" not in machine.nomad("top", code=None))
+
+        machine.nomad("job", "stop", "-detach", "shop")
+        until("the database to stop", lambda: not machine.container())
+        break_image(machine)
+        said = machine.nomad("volume", "restore", "-replace", VOLUME)
+        assert "the helper task did not start" in said and len(list(kept.parent.iterdir())) == 2, said
+
+
+def report_low_memory(machine):
+    (machine.root / "meminfo").write_text(re.sub(r"(MemAvailable: *)\d+", r"\g<1>1000", Path("/proc/meminfo").read_text()))
+    machine.run("mount", "--bind", machine.root / "meminfo", "/proc/meminfo")
+
+
+def break_image(machine):
+    machine.run("sh", "-ec", "docker rmi -f $(docker images -q); tar -c role | docker import - postgres:17")
+
+
+@long_test
+@pytest.mark.parametrize("can_start", [True, False])
+def test_an_unchecked_restore_succeeds_only_if_its_job_starts(can_start):
+    with Shop(*ORDINARY) as shop:
+        server, node = on_second_machine(shop)
+        node.halt()
+        until("the node to be down", lambda: server.ready_nodes() == [server.name])
+        if can_start:
+            report_low_memory(server)
+        else:
+            break_image(server)
+        said = server.nomad("node", "remove", "-yes", "-restore-to", server.name, node.name, code=int(not can_start))
+        assert "was not checked" in said and (server.sql("select 1") == "1" if can_start else 'job "shop" has not started' in said), said
+
+
+@long_test
+def test_a_backup_that_a_restore_would_refuse_fails_and_the_advice_ends_that():
+    with Shop(*ORDINARY) as shop:
+        machine = DatabaseMachine(shop).install_server().deploy()
+        machine.leave_free(70)
+        with repeating(lambda: machine.sql("insert into orders default values")):
+            assert "a restore would refuse this backup" in machine.nomad("cluster", "backup", code=1)
+            assert not machine.status()["RestorableTime"] and not machine.status()["Archives"]
+            advice = until("the advice", lambda: re.search(r"nomad-lite volume backup -database.*", machine.nomad("top", code=None)))[0]
+            machine.run("sh", "-c", advice.replace("nomad-lite", BINARY))
+        machine.leave_free(AMPLE_MEGABYTES)
+        until("the problem to end", lambda: "PROBLEMS" not in machine.nomad("top", code=None))
+        assert CHECKED in machine.restore_in_place()
