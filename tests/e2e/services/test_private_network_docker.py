@@ -1,7 +1,6 @@
 """Containers on two machines, each with its own Docker engine. Both are servers."""
 import concurrent.futures
 import re
-import subprocess
 import threading
 from pathlib import Path
 
@@ -71,10 +70,6 @@ def stop_jobs(site):
     yield
     for job in site.server.api("/v1/jobs"):
         site.server.api(f"/v1/job/{job['ID']}", "DELETE")
-
-
-def docker(host, *arguments, given=None):
-    subprocess.run(["docker", *arguments], env=host.environment, input=given, check=True)
 
 
 def visit(site, name):
