@@ -20,9 +20,11 @@ jobs:
             command: tools/setup sanitizers && cmake --preset asan && cmake --build --preset asan --target fuzz && tools/fuzz
           # One job would not end within the time limit.
           - name: long
-            command: tools/long_tests --except e2e/drill --except 'sim/*' --except 'machine/*'
+            command: tools/long_tests --except e2e/drill --except 'pairs/*' --except 'sim/*' --except 'machine/*'
           - name: drill
             command: tools/long_tests e2e/drill 'sim/*'
+          - name: pairs
+            command: tools/long_tests 'pairs/*'
           - name: machines
             command: tools/long_tests 'machine/*'
     runs-on: ubuntu-24.04

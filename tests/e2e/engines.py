@@ -10,16 +10,22 @@ import tarfile
 import tempfile
 
 from driver_support import kill_process
-from harness import until
+from harness import ROOT, until
 
 IMAGE = "nomad-lite-test/busybox:1"
 # An engine in the machine's own network namespace must leave its bridges and its firewall alone.
 WITHOUT_NETWORK = ("--bridge=none", "--iptables=false")
+CONTAINERD_STORE = "--feature=containerd-snapshotter=true"
 
 
 def dockerd_command(directory, *flags, storage="vfs"):
     """For a test that has a private /run, and so can use the default socket. Others use RealEngine. The storage vfs works on any file system."""
     return ["dockerd", f"--data-root={directory}/data", *([f"--storage-driver={storage}"] if storage else []), *flags]
+
+
+def current_docker():
+    """Returns the directory with the programs of a Docker that accepts CONTAINERD_STORE, or "" if it cannot be fetched."""
+    return subprocess.run([os.path.join(ROOT, "tools/install_docker")], stdout=subprocess.PIPE, text=True, check=False).stdout.strip()
 
 
 class UnixConnection(http.client.HTTPConnection):

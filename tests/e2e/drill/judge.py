@@ -5,6 +5,7 @@ Nothing here knows which step was taken. The operator knows only what anyone at 
 
 import collections
 import contextlib
+import itertools
 import os
 import random
 import re
@@ -13,6 +14,7 @@ import signal
 import subprocess
 import threading
 import time
+import types
 from datetime import UTC, datetime
 
 from drill.observers import problem_of_error, problems_in
@@ -43,13 +45,12 @@ CORRECTION = r"corrected version|Correct the (cause|changed)"
 COMMAND = re.compile(r"([\"'`])nomad-lite (.*?)\1|nomad-lite ([a-z].*?)(?: &&|\.?$)")
 FORK = re.compile(r"To restore them into a copy: nomad-lite (.*-fork)")
 # Runs in the database's image, on a restored copy.
-READ_ORDERS = """export PGDATA=/var/lib/postgresql/data/pgdata PGUSER=app
+READ_ORDERS = """[ ! -d $PGDATA/pgdata ] || PGDATA=$PGDATA/pgdata
 pg_ctl start -o '-c archive_mode=off' >&2
 until [ "$(psql -XAtc 'select pg_is_in_recovery()')" = f ]; do pg_ctl status >&2; sleep 1; done
 psql -XAtc 'select id from orders'
 """
 ONLY_IF_LOST = re.compile(r"\b[Ii]f .* lost")
-SITE_JOBS = ("shop", "shop-postgres")
 
 
 class Timer:
@@ -64,8 +65,8 @@ class Timer:
 
 
 class Judge:
-    def __init__(self, seed, client, webhook):
-        self.client, self.webhook = client, webhook
+    def __init__(self, seed, webhook):
+        self.webhook, self.workloads = webhook, {}
         # How often the operator chooses depends on timing, so the steps have another generator.
         self.choices = random.Random(seed)
         self.began, self.clock = time.time(), threading.Event()
@@ -76,14 +77,37 @@ class Judge:
         self.timers = []
         # Undoes the operator's last mistake, once the status asks for that.
         self.correction = None
-        # A restore may lose rows only if the operator chose it, or if the database's machine is lost.
-        self.may_lose_rows = False
+        # The workloads whose restore may lose rows, because the operator chose it, or because their database's machine is lost.
+        self.may_lose_rows = set()
+        # Pairs of a site and a lost machine that has its sticky disk. What that machine still confirms stays on it, which is a known limit.
+        self.lost_disks = set()
+        # What the current step has shown: its commands, numbers for compare.py, and the details of each rule that it broke.
+        self.commands, self.counts, self.violations = [], collections.Counter(), {}
         # Until this time, the servers were off, and could report nothing.
         self.blind_until = 0.0
         self.notices, self.messages_read, self.open_outages, self.shown = [], 0, {}, []
 
     def note(self, text):
         print(f"{time.time() - self.began:6.1f} {text}", flush=True)
+
+    def require(self, holds, rule, details):
+        """A broken rule fails the drill at its end, so that one run shows the faults of all steps."""
+        if not holds and rule not in self.violations:
+            self.note(f"VIOLATION: {rule}: {details}")
+            self.violations[rule] = str(details)
+
+    @contextlib.contextmanager
+    def continuing(self, rule):
+        try:
+            yield
+        except AssertionError as error:
+            self.require(False, rule, error)
+
+    def sites(self):
+        return [one for one in self.workloads.values() if one.client]
+
+    def with_callee(self, workload):
+        return [one for one in self.workloads.values() if one.name in (workload.name, workload.calls)]
 
     def describe(self, attempt):
         return f"{attempt.machine} at {attempt.began - self.began:.1f}: {attempt.error}"
@@ -108,14 +132,14 @@ class Judge:
 
     # ---- commands
 
-    def run(self, *words, on=None, meanwhile=None, program=BINARY):
+    def run(self, *words, on=None, meanwhile=None, program=BINARY, cwd="."):
         """Runs a command and confirms its question. `meanwhile` is called with its process."""
         machine = on or self.terminal(*(one for one in self.members if words[:2] == ("node", "remove") and one.name in words))
         self.note(f"{machine}$ nomad-lite {shlex.join(words)[:150]}")
         timer = Timer()
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
         # A test that runs in the background inherits ignored signals.
-        command = ["env", "--default-signal", *machine.before, program, *words]
+        command = ["env", "--default-signal", *machine.before, "env", f"--chdir={cwd}", program, *words]
         with subprocess.Popen(command, env=machine.environment, text=True, start_new_session=True, **pipes) as process:
             with contextlib.suppress(BrokenPipeError):
                 os.write(process.stdin.fileno(), b"y\n")
@@ -131,22 +155,23 @@ class Judge:
                     output = process.communicate()[0]
         shown = [] if words[0].endswith("install") and process.returncode == 0 else output.splitlines()[-12:]
         self.note(f"  exit {process.returncode}" + "".join(f"\n         {line[:250]}" for line in shown))
-        assert not is_late, "the command did not end"
+        self.commands.append({"words": shlex.join(words)[:80], "code": process.returncode, "seconds": time.time() - timer.start})
+        assert not is_late, f"`{shlex.join(words)}` did not end"
         self.accept_announced_loss(output, timer.start)
         return subprocess.CompletedProcess(words, process.returncode, output)
 
     def must(self, *words, **options):
         done = self.run(*words, **options)
-        assert done.returncode == 0, "the command failed"
+        assert done.returncode == 0, f"`{shlex.join(words)}` failed: {' '.join(done.stdout.split())[-200:]}"
         return done.stdout
 
     def accept_announced_loss(self, output, began):
-        for line in re.findall(r"Restored backup .*", output) if self.may_lose_rows else []:
-            point = datetime.fromisoformat(max(re.findall(r"\d{4}-\d\d-\d\dT[\d:.]+\d", line))).replace(tzinfo=UTC).timestamp()
-            lost = [order for order, attempt in list(self.client.confirmed.items()) if attempt.ended > point and attempt.began < began]
-            self.note(f"the restore announced the loss of up to {len(lost)} rows")
-            for order in lost:
-                del self.client.confirmed[order]
+        for site in self.may_lose_rows:
+            for line in re.findall(rf"Restored backup .*\b{site.volume}(?![\w-]).*", output):
+                point = datetime.fromisoformat(max(re.findall(r"\d{4}-\d\d-\d\dT[\d:.]+\d", line))).replace(tzinfo=UTC).timestamp()
+                lost = [order for order, attempt in list(site.client.confirmed.items()) if attempt.ended > point and attempt.began < began]
+                self.note(f"the restore announced the loss of up to {len(lost)} rows of {site}")
+                site.client.forget(lost)
 
     # ---- advice
 
@@ -175,11 +200,11 @@ class Judge:
         (copy,) = [one for one in self.terminal().get("/v1/volumes?type=host") if one["Name"] == words[-1]]
         (machine,) = [one for one in self.members if one.name == self.terminal().get(f"/v1/node/{copy['NodeID']}")["Name"]]
         path = self.terminal().get(f"/v1/volume/host/{copy['ID']}")["HostPath"]
-        read = f"docker run --rm --network none -v {path}:/var/lib/postgresql/data postgres:17 gosu 999:999 sh -ec {shlex.quote(READ_ORDERS)}"
-        recovered = self.missing_rows(machine) & set(map(int, machine.sh(read, timeout=COMMAND_ENDS_WITHIN).stdout.split()))
+        (site,) = [one for one in self.sites() if one.volume and words[-1].startswith(one.volume)]
+        read = f"docker run --rm --network none -u 999:999 -e PGUSER={site.role} -v {path}:/var/lib/postgresql/data postgres:17 sh -ec {shlex.quote(READ_ORDERS)}"
+        recovered = self.missing_rows(site, machine) & set(map(int, machine.sh(read, timeout=COMMAND_ENDS_WITHIN).stdout.split()))
         self.note(f"the copy has {len(recovered)} confirmed rows that the database lacks")
-        for order in recovered:
-            del self.client.confirmed[order]
+        site.client.forget(recovered)
         self.must("volume", "delete", "-type", "host", copy["ID"])
 
     def correct(self):
@@ -242,23 +267,24 @@ class Judge:
             self.clock.wait(BETWEEN_READINGS)
             self.read_notifications()
 
-    def unreported(self, problems, since):
+    def unreported(self, site, problems, since):
         """Returns what has not yet told the operator that the site is down."""
-        in_status = any(one.name in SITE_JOBS or one.name.startswith("link of") for one in problems)
-        is_notified = any(kind == "link-broken" or job in SITE_JOBS for kind, job in self.open_outages) or any(
-            one["job"] in SITE_JOBS and one["received"] >= since and not one.get("resolved") for one in self.notices
+        jobs = [job for one in self.with_callee(site) for job in one.jobs]
+        in_status = any(one.name in jobs or one.name.startswith("link of") for one in problems)
+        is_notified = any(kind == "link-broken" or job in jobs for kind, job in self.open_outages) or any(
+            one["job"] in jobs and one["received"] >= since and not one.get("resolved") for one in self.notices
         )
         return " and ".join(["the status"] * (not in_status) + ["a notification"] * (not is_notified))
 
-    def check_for_false_alarm(self, problems, notices):
+    def check_for_false_alarm(self, site, problems, notices):
         # Just after all machines have booted, the site may be down before the client has seen a gap.
-        if self.client.longest_gap(time.time() - REPORTED_WITHIN) > STEADY_FOR or time.time() < self.blind_until + STEADY_FOR:
+        if site.client.longest_gap(time.time() - REPORTED_WITHIN) > STEADY_FOR or time.time() < self.blind_until + STEADY_FOR:
             return
         # The servers cannot know what still runs on a node that has lost contact with them, but must then say that they do not know.
-        jobs = ["shop"] if any(one.name.startswith("node ") and one.word == "down" for one in problems) else SITE_JOBS
+        jobs = [job for job in site.jobs if job != site.database] if any(one.name.startswith("node ") and one.word == "down" for one in problems) else site.jobs
         alarms = [one for one in problems if one.name in jobs and one.word == "down"]
         alarms += [one["text"] for one in notices if one["job"] in jobs and re.search("no reachable instance(?!.*may have stopped)", one["text"])]
-        assert not alarms, f"the site works, but is reported as down: {alarms[0]}"
+        self.require(not alarms, f"{site} works, but is reported as down", "; ".join(map(str, alarms)))
 
     def update_members(self):
         listed = self.terminal().get("/v1/nodes")
@@ -267,66 +293,89 @@ class Judge:
             self.members.remove(machine)
             self.removed.append(machine)
 
+    def work_in_progress(self):
+        """The cluster continues an interrupted command without any sign in the status, and the next step must not be blamed for it."""
+        jobs = {job for one in self.workloads.values() for job in one.jobs}
+        deployments = [one for one in self.terminal().get("/v1/deployments") or [] if one["JobID"] in jobs]
+        return [one for one in deployments + (self.terminal().get("/v1/operations") or []) if one["Status"] == "running"]
+
     def is_calm(self, since):
         """Called while nothing needs attention. Returns true if that is right, and if nothing else is about to happen."""
         self.update_members()
-        for machine in self.working():
-            failing = self.client.failing_since([machine])
+        for site, machine in itertools.product(self.sites(), self.working()):
+            failing = site.client.failing_since([machine])
             is_overdue = failing and Timer(max(failing, since)).exceeds(REPORTED_WITHIN + 2 * BETWEEN_READINGS)
-            assert not is_overdue, f"nothing needs attention, but every request through {machine} fails"
-        works = all(self.client.works(since, one) for one in self.working())
+            assert not is_overdue, f"nothing needs attention, but every request to {site} through {machine} fails"
+        works = all(site.client.works(since, one) for site in self.sites() for one in self.working())
         for machine in self.members if works and time.time() > since + HARMLESS_AFTER else []:
             for part in machine.repair(*machine.faults):
                 self.note(f"taking back the harmless fault of {machine}: {part}")
                 self.after(STEADY_FOR)
         return works and not (self.timers or self.open_outages or any(one.faults for one in self.members))
 
+    def awaits_report(self, site, outage, problems, began):
+        """Returns true while the site is down, and there is still time to report that. `outage` keeps the timers between calls."""
+        down_since = site.client.failing_since([one for one in self.members if "cable" not in one.faults])
+        if bool(down_since) != bool(outage.timer):
+            self.note(f"{site} is down: {site.client.attempts[-1].error}" if down_since else f"{site} is up")
+            outage.timer = down_since and Timer(max(down_since, self.blind_until))
+        if not outage.timer:
+            return False
+        if any(one.word == "error" and "leader" in one.reason for one in problems):
+            # The error is the report. Nothing else can be reported until there is a leader again.
+            outage.timer = Timer()
+        elif missing := self.unreported(site, problems, began):
+            is_recovering = outage.last_report and not outage.last_report.exceeds(RECOVERY_SEEN_WITHIN)
+            has_time = is_recovering or not outage.timer.exceeds(REPORTED_WITHIN + 2 * BETWEEN_READINGS)
+            self.require(has_time, f"{site} is down without a report", f"{missing} did not say so")
+            return has_time
+        outage.last_report = Timer()
+        return False
+
     def settle(self, began):
-        """Watches the cluster and follows its advice, until the site works and nothing needs attention."""
+        """Watches the cluster and follows its advice, until the sites work and nothing needs attention."""
         reaction, followed, progress = self.choices.choice((5, 15, 45)), set(), Timer()
-        first_problem, last_problem, outage, last_report = None, 0.0, None, None
+        first_problem, last_problem = None, 0.0
+        outages = {site: types.SimpleNamespace(timer=None, last_report=None) for site in self.sites()}
         while True:
             self.fire_timers()
             problems, notices = self.read_status(), self.read_notifications()
-            self.check_for_false_alarm(problems, notices)
+            for site in self.sites():
+                self.check_for_false_alarm(site, problems, notices)
             last_problem = time.time() if problems else last_problem
             if not problems and self.is_calm(max(progress.start, last_problem)):
-                return
-            down_since = self.client.failing_since([one for one in self.members if "cable" not in one.faults])
-            if bool(down_since) != bool(outage):
-                self.note(f"the site is down: {self.client.attempts[-1].error}" if down_since else "the site is up")
-                outage = down_since and Timer(max(down_since, self.blind_until))
+                if not self.work_in_progress():
+                    return
+                last_problem = time.time()
             first_problem = (first_problem or time.time()) if problems else None
-            if outage and any(one.word == "error" and "leader" in one.reason for one in problems):
-                # The error is the report. Nothing else can be reported until there is a leader again.
-                outage, missing = Timer(), ""
-            else:
-                missing = outage and self.unreported(problems, began)
-            last_report = Timer() if outage and not missing else last_report
-            if missing:
-                is_recovering = last_report and not last_report.exceeds(RECOVERY_SEEN_WITHIN)
-                assert is_recovering or not outage.exceeds(REPORTED_WITHIN + 2 * BETWEEN_READINGS), f"the site is down, and {missing} did not say so"
-            elif problems and time.time() > max(first_problem + reaction, progress.start + BETWEEN_ACTIONS) and self.follow_advice(problems, followed):
+            awaited = [site for site, outage in outages.items() if self.awaits_report(site, outage, problems, began)]
+            is_due = problems and time.time() > max(first_problem + reaction, progress.start + BETWEEN_ACTIONS)
+            if not awaited and is_due and self.follow_advice(problems, followed):
                 progress = Timer()
-            elif not self.timers and progress.exceeds(ENDS_WITHIN + reaction * (not followed)):
+            elif not awaited and not self.timers and progress.exceeds(ENDS_WITHIN + reaction * (not followed)):
                 assert not problems, f"the advice did not end the problem: {problems[0]}"
-                assert not self.open_outages, f"the site works, but its last notification says: {list(self.open_outages.values())}"
-                errors = {f"{one.machine}: {one.error}" for one in self.client.failures(time.time() - REPORTED_WITHIN, self.members)}
+                assert not self.open_outages, f"the sites work, but the last notification says: {list(self.open_outages.values())}"
+                assert not (work := self.work_in_progress()), f"nothing needs attention, but this does not end: {work}"
+                since = time.time() - REPORTED_WITHIN
+                errors = {f"{site} through {one.machine}: {one.error}" for site in self.sites() for one in site.client.failures(since, self.members)}
                 raise AssertionError(f"nothing needs attention, but requests fail: {sorted(errors)}")
             self.clock.wait(BETWEEN_READINGS)
 
-    def missing_rows(self, machine):
+    def missing_rows(self, site, machine):
         """Returns the confirmed orders that the database behind this machine lacks."""
-        confirmed, timer = set(self.client.confirmed), Timer()
-        while (stored := self.client.stored(machine)) is None:
-            assert not timer.exceeds(REPORTED_WITHIN), f"the rows cannot be read through {machine}"
+        confirmed, timer = set(site.client.confirmed), Timer()
+        while (stored := site.client.stored(machine)) is None:
+            assert not timer.exceeds(REPORTED_WITHIN), f"the rows of {site} cannot be read through {machine}"
             self.clock.wait(BETWEEN_READINGS)
         assert len(stored) == len(set(stored)), "the table has duplicate primary keys"
-        return confirmed - set(stored)
+        return {order for order in confirmed - set(stored) if (site, site.client.confirmed[order].machine) not in self.lost_disks}
 
     def check_rows(self):
         """Every machine must lead to a database that has all confirmed rows."""
-        for machine in self.members:
-            missing = collections.Counter(self.client.confirmed[order].machine.name for order in self.missing_rows(machine))
-            assert not missing, f"{missing.total()} confirmed rows are missing; these machines confirmed them: {dict(missing)}"
-        self.note(f"all {len(self.client.confirmed)} confirmed rows are there")
+        for site, machine in itertools.product(self.sites(), self.members):
+            missing = self.missing_rows(site, machine)
+            confirmers = collections.Counter(site.client.confirmed[order].machine.name for order in missing)
+            self.require(not missing, f"{site} lacks confirmed rows", f"these machines confirmed them: {dict(confirmers)}")
+            self.counts[f"missing rows of {site}"] += len(missing)
+            site.client.forget(missing)
+        self.note(f"{sum(len(site.client.confirmed) for site in self.sites())} confirmed rows are there")

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import netns
 from deploy_support import write
-from engines import dockerd_command
+from engines import CONTAINERD_STORE, dockerd_command
 from harness import until
 from installed import Machine
 from private_network import Place
@@ -21,10 +21,11 @@ OUTSIDE = f"{SUBNET}.254"
 DISK_BYTES = 20 * 2**30
 # The disk is 83% full. At 85%, the node would ask for attention.
 FREE_BYTES = DISK_BYTES * 17 // 100
-# The memory has room for the database, its backup and one instance of the site.
+# The memory has room for a database, its backup and one instance of a site.
+MEMORY_MB = 890
 SETTINGS = """client {
   cpu_total_compute = 8000
-  memory_total_mb   = 890
+  memory_total_mb   = %d
   cgroup_parent     = "%s"
   publish {
     http = "0.0.0.0:80"
@@ -37,6 +38,9 @@ plugin "docker" {
   config {
     gc {
       image = false
+    }
+    volumes {
+      enabled = true
     }
   }
 }
@@ -52,8 +56,9 @@ mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
 # Docker sets the FORWARD policy only if it has to enable forwarding.
 sysctl -qw net.ipv4.ip_forward=0
 """
-# Like systemd, this restarts a service that exits, unless the service was stopped.
-SERVICES = """wait_for() { until [ -e "$1" ]; do sleep 0.3; done; }
+# Like systemd, this restarts a service that exits, unless the service was stopped. On SIGUSR1, it ends all processes.
+SERVICES = """trap "kill -STOP -1; kill -TERM -1; kill -CONT -1" USR1
+wait_for() { until [ -e "$1" ]; do sleep 0.3; done; }
 serve() {
   while wait_for "$1.enabled"; do
     sh -c "exec $2" >> "$3" 2>&1 &
@@ -75,12 +80,14 @@ class Computer(Machine):
     """`faults` maps each part that is broken to the function that repairs it. Nothing repairs a machine that `is_lost`."""
 
     def __init__(self, room, number, is_server):
-        super().__init__(room, f"m{number}", SETTINGS % f"{Path(room.folder).name}-m{number}.slice" + room.settings)
+        super().__init__(room, f"m{number}", SETTINGS % (room.memory_mb, f"{Path(room.folder).name}-m{number}.slice") + room.settings)
         self.room, self.number, self.is_server = room, number, is_server
         self.address, self.cable = f"{SUBNET}.{number}", f"v{number}"
         self.faults, self.is_lost = {}, False
         self.environment = {key: value for key, value in self.environment.items() if "proxy" not in key.lower() and not key.startswith("DOCKER_")}
         self.environment |= {"HOME": str(self.root), "TZ": "UTC"}
+        if room.current_docker:
+            self.environment["PATH"] = f"{room.current_docker}:{os.environ['PATH']}"
         self.disk = self.root / "var/lib"
         self.disk.mkdir(parents=True)
         # The image is sparse, so the space that leave_free() takes costs nothing.
@@ -105,6 +112,7 @@ class Computer(Machine):
 
     def power_on(self):
         dockerd = dockerd_command(self.root / "docker", f"--cgroup-parent=/{Path(self.room.folder).name}-{self.name}", "--shutdown-timeout=1", storage=None)
+        dockerd += [CONTAINERD_STORE] if self.room.current_docker else []
         self.boot(SET_UP, SERVICES % " ".join(dockerd), directory=self.room.project)
         peer = f"peer name eth0 address 02:00:00:00:00:{self.number:02x} netns {self.init}"
         self.room.outside.sh(f"ip link add {self.cable} up {'' if 'cable' in self.faults else 'master br0'} type veth {peer}")
@@ -117,6 +125,14 @@ class Computer(Machine):
         if self.init:
             self.room.outside.sh(f"ip link delete {self.cable}")
             self.halt()
+
+    def begin_shutdown(self):
+        """Stops the services in systemd's order, and signals the remaining processes. Returns a function that lists those that have not ended."""
+        for service in ("agent", "docker"):
+            self.disable(service)
+        before = set(self.run("ps", "-o", "pid=,comm=", "--ppid", "1").splitlines())
+        self.sh("kill -USR1 1", check=False)
+        return lambda: before & set(self.run("ps", "-o", "pid=,comm=", "--ppid", "1", code=None).splitlines())
 
     def set_address(self, address):
         self.sh(f"ip -4 address flush dev eth0; ip address add {address}/24 dev eth0; ip route replace default via {OUTSIDE}")
@@ -169,13 +185,23 @@ class Room(netns.NetCluster):
         self.outside = Place(self.namespaces[0])
         self.outside.sh(f"ip link set lo up; ip address add {OUTSIDE}/24 dev br0")
         self.project = write(Path(self.folder, "shop"), {"README": ""})
-        self.images, self.settings = [], ""
+        self.images, self.settings, self.memory_mb = [], "", MEMORY_MB
+        # The directory of engines.current_docker(). Without it, the machines run the system's Docker.
+        self.current_docker = ""
         self.machine_numbers, self.lock = iter(range(1, 100)), threading.Lock()
 
     def computer(self, is_server):
         with self.lock:
             number = next(self.machine_numbers)
         return Computer(self, number, is_server)
+
+    def add_image(self, archive):
+        """Gives the image to the machines that are on, and to later ones. There is no registry from which they could pull it."""
+        with self.lock:
+            if archive not in self.images:
+                self.images.append(archive)
+                for machine in [one for one in self.servers if one.init]:
+                    machine.sh(f"docker load -i {archive}")
 
     def __exit__(self, kind, value, trace):
         for machine in self.servers:

@@ -12,33 +12,33 @@ import netns
 from harness import DEADLINE, slowdown
 
 HOST = "shop.example.org"
-# The application takes a moment to start, as real ones do. Its health check requests the front page, which does not use the database.
-SHOP = {
-    "shop/start": """[ "${LIMIT:-0}" -ge 0 ] || exit 1
-chmod +x /shop/cgi-bin/*
-sleep 2
-trap exit TERM
-httpd -f -p "$PORT" -h /shop & wait
-""",
-    "shop/index.html": "shop\n",
-    "shop/cgi-bin/orders": """#!/bin/sh
-query='select id from orders'
-[ "$REQUEST_METHOD" = GET ] || query="insert into orders values ($QUERY_STRING) returning id"
-rows=$(PGCONNECT_TIMEOUT=10 psql "$DATABASE_URL" -XqAtc "$query") || { printf 'Status: 500\\r\\n\\r\\n'; exit; }
-printf 'Content-Type: text/plain\\r\\n\\r\\n%s\\nend\\n' "$rows"
-""",
-}
 SECONDS_BETWEEN_ORDERS = 2.5
 
 Attempt = collections.namedtuple("Attempt", "machine began ended error")
 
 
+def request(address, host, method, script, port=80):
+    """Returns the words of a complete response, or an error."""
+    connection = http.client.HTTPConnection(address, port, timeout=min(5 * slowdown(), DEADLINE / 3))
+    try:
+        connection.request(method, f"/cgi-bin/{script}", headers={"Host": host})
+        response = connection.getresponse()
+        *words, end = response.read().decode().split() or [""]
+        return (words, "") if end == "end" else (None, f"status {response.status}")
+    except (OSError, http.client.HTTPException) as error:
+        return None, repr(error)
+    finally:
+        connection.close()
+
+
 class Client:
     """Places orders through every machine, as visitors do who have different DNS records. It also keeps using removed machines."""
 
-    def __init__(self, outside, interval=SECONDS_BETWEEN_ORDERS):
-        self.interval = interval
-        self.outside, self.ids, self.done, self.threads = outside, itertools.count(1), threading.Event(), []
+    # Several sites may store their orders in one place.
+    ids = itertools.count(1)
+
+    def __init__(self, outside, interval=SECONDS_BETWEEN_ORDERS, host=HOST):
+        self.outside, self.interval, self.host, self.done, self.threads = outside, interval, host, threading.Event(), []
         self.attempts = []
         # The confirmed orders, by ID.
         self.confirmed = {}
@@ -67,23 +67,18 @@ class Client:
                 self.confirmed[order] = attempt
             self.attempts.append(attempt)
 
-    @staticmethod
-    def request(machine, method, query=""):
+    def request(self, machine, method, query=""):
         """Returns the rows of the response, or an error."""
-        connection = http.client.HTTPConnection(machine.address, timeout=min(5 * slowdown(), DEADLINE / 3))
-        try:
-            connection.request(method, "/cgi-bin/orders" + query, headers={"Host": HOST})
-            response = connection.getresponse()
-            *rows, end = response.read().split() or [b""]
-            return ([int(row) for row in rows], "") if end == b"end" else (None, f"status {response.status}")
-        except (OSError, http.client.HTTPException) as error:
-            return None, repr(error)
-        finally:
-            connection.close()
+        words, error = request(machine.address, self.host, method, "orders" + query)
+        return words and [int(word) for word in words], error
 
     def stored(self, machine):
         with self.outside.entered():
             return self.request(machine, "GET")[0]
+
+    def forget(self, orders):
+        for order in orders:
+            del self.confirmed[order]
 
     def failures(self, since, machines):
         return [one for one in self.attempts if one.error and one.began >= since and one.machine in machines]

@@ -8,7 +8,8 @@ from pathlib import Path
 
 import netns
 import pytest
-from drill.observers import HOST, SHOP, Client
+from drill.observers import HOST, Client
+from drill.workloads import SHOP
 from harness import BINARY, earlier_release, until
 from installed import CRASHES, SSHD, ManagedMachine, variant
 from postgres_support import PROGRAMS
