@@ -17,6 +17,16 @@ namespace {
 /// How long after its drain a node may take to report that its allocations have stopped.
 constexpr Duration kDrainedNodeStopsWithin = minutes(5);
 
+/// The key of a drain's metadata which records that the node was ineligible before its removal.
+constexpr const char* kWasIneligibleMeta = "was_ineligible";
+
+/// The drain makes the node ineligible, so a new leader can only read this from its record.
+bool was_ineligible(const model::Node& node, WallTime removal_began) {
+    const bool is_own_drain = node.last_drain && node.last_drain->updated_at >= removal_began;
+    return is_own_drain ? node.last_drain->meta.contains(kWasIneligibleMeta)
+                        : node.scheduling_eligibility != model::NodeEligibility::Eligible;
+}
+
 bool runs_allocations(const state::Snapshot& snapshot, const Uuid& node) {
     for (const state::AllocView alloc : snapshot.allocs_of_node(node)) {
         if (!alloc.client_terminal()) {
@@ -70,6 +80,9 @@ OperationStep OperationMachine::evacuate() {
         return enter(Phase::Starting);
     }
     state::commands::NodeDrain command{.node_id = node->id, .meta = {{"message", "node remove"}}};
+    if (was_ineligible(*node, op_.create_time)) {
+        command.meta[kWasIneligibleMeta] = "true";
+    }
     command.strategy.ensure().deadline = op_.drain_deadline;
     command.event = model::NodeEvent{
         .message = "Node drain strategy set", .subsystem = "Drain", .timestamp = wall_
@@ -90,8 +103,11 @@ OperationStep OperationMachine::await_drain() {
     if (is_stopping()) {
         model::Node after = *node;
         after.drain_strategy.reset();
-        after.scheduling_eligibility = model::NodeEligibility::Eligible;
-        state::commands::NodeDrain command{.node_id = node->id, .mark_eligible = true};
+        const bool is_eligible = !was_ineligible(*node, op_.create_time);
+        if (is_eligible) {
+            after.scheduling_eligibility = model::NodeEligibility::Eligible;
+        }
+        state::commands::NodeDrain command{.node_id = node->id, .mark_eligible = is_eligible};
         command.evals = node_evaluations(*snapshot_, after, "node-update", wall_, rng_);
         if (auto step = once("undrain", propose(command))) {
             return *step;
