@@ -4,6 +4,7 @@
 #include "client/hooks/output_uploader.h"
 #include "client/hooks/task_hooks.h"
 #include "client/lifecycle/task_events.h"
+#include "model/runs/submitted.h"
 
 namespace nl::client {
 namespace {
@@ -55,6 +56,14 @@ private:
                 // The items of an array share one download.
                 if (!c.group.each.is_null()) {
                     fetch.options["cache"] = "true";
+                }
+                const bool is_only_upload = c.alloc.job->meta.contains(model::kSubmittedMeta) &&
+                                            c.task.artifacts.size() == 1 && c.group.tasks.size() == 1;
+                const bool is_sticky = c.group.ephemeral_disk &&
+                                       (c.group.ephemeral_disk->sticky || c.group.ephemeral_disk->migrate);
+                fetch.options.erase("discard");
+                if (is_only_upload && !is_sticky && !c.group.each.is_null()) {
+                    fetch.options["discard"] = "true";
                 }
             }
             point_to_outputs(fetch, c.alloc);

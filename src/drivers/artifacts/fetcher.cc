@@ -9,6 +9,7 @@
 #include "drivers/artifacts/object_store.h"
 #include "drivers/artifacts/source.h"
 #include "drivers/files/task_paths.h"
+#include "drivers/files/uploaded_files.h"
 #include "io/clock.h"
 #include "io/unique_fd.h"
 #include "io/url.h"
@@ -108,6 +109,9 @@ public:
         NL_TRY(const Staging staging, Staging::make(directory_));
         folder_ = staging.path();
         NL_TRY_VOID(is_output ? fetch_outputs() : is_image ? fetch_image() : fetch());
+        if (is_image && work_.options.contains("discard")) {
+            NL_TRY_VOID(record_uploaded_files(alloc_dir, directory_ + "/local"));
+        }
         return work_.chown ? give_destination() : Result<void>{};
     }
 

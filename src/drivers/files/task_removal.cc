@@ -2,6 +2,7 @@
 // quiet moment. And how large they are until then. On the slow loop.
 #include "drivers/files/directory_entries.h"
 #include "drivers/files/task_files.h"
+#include "drivers/files/uploaded_files.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/unique_fd.h"
@@ -115,6 +116,7 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::ReleaseAllocDir& work) {
         options_.cancel_fetches(work.alloc);
     }
     release(work.alloc);
+    delete_uploaded_files(alloc_dir(work.alloc));
     return Bytes{};
 }
 

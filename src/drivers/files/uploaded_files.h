@@ -1,0 +1,16 @@
+#pragma once
+// Deletes a finished item's copy of an upload, which the scheduler no longer counts, and keeps
+// whatever the item wrote.
+
+#include "base/error.h"
+
+#include <string>
+
+namespace nl::drivers {
+
+/// Records the files in `directory`, which is below `alloc_dir`. Call it before the task starts.
+Result<void> record_uploaded_files(const std::string& alloc_dir, const std::string& directory);
+/// Deletes the recorded files that are unchanged. The others go with the allocation.
+void delete_uploaded_files(const std::string& alloc_dir);
+
+}  // namespace nl::drivers
