@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <deque>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -23,8 +24,10 @@ namespace {
 
 using state::AllocView;
 
-/// Maximum number of log streams per response. The newest allocations have priority.
+/// Maximum number of open log streams per response. The newest allocations have priority.
 constexpr std::size_t kJobLogStreamsMax = 200;
+/// Unless the logs are followed, this many further streams wait for one of those to end.
+constexpr std::size_t kJobLogStreamsQueuedMax = 100'000;
 /// The intervals for polling a followed job for new tasks, and for heartbeats on an idle stream.
 constexpr Duration kJobLogsPollInterval = seconds(1);
 constexpr Duration kJobLogsHeartbeat = seconds(10);
@@ -60,7 +63,7 @@ struct TaskOutput {
 };
 
 /// Returns the streams of started tasks, newest allocations first. The result exceeds
-/// kJobLogStreamsMax if there are more streams than that.
+/// the limits if there are more streams than they allow.
 std::vector<TaskOutput> outputs_of(const Context& c, const JobLogsQuery& requested) {
     const auto job = c.state.job(requested.namespace_, requested.job_id);
     std::vector<AllocView> allocs;
@@ -76,7 +79,7 @@ std::vector<TaskOutput> outputs_of(const Context& c, const JobLogsQuery& request
     });
     std::vector<TaskOutput> out;
     for (const AllocView& alloc : allocs) {
-        if (out.size() > kJobLogStreamsMax) {
+        if (out.size() > kJobLogStreamsMax + (requested.follow ? 0 : kJobLogStreamsQueuedMax)) {
             break;
         }
         for (const auto& [task, state] : alloc.task_states()) {
@@ -137,8 +140,15 @@ public:
         later_.tail_lines.reset();
     }
 
-    /// Records that a stream was left out because of the limit.
-    void note_omission() { has_omitted_ = true; }
+    /// Reads a stream to its end when fewer than kJobLogStreamsMax are open.
+    void enqueue(TaskOutput output) {
+        const bool has_room = query_.follow ? open_ + queued_.size() < kJobLogStreamsMax
+                                            : queued_.size() < kJobLogStreamsQueuedMax;
+        has_omitted_ = has_omitted_ || !has_room;
+        if (has_room) {
+            queued_.push_back(std::move(output));
+        }
+    }
 
     StreamStep on(const StreamInput& input, const Context& context) override {
         StreamStep step;
@@ -162,12 +172,15 @@ public:
             log_nodes_deadline_ = context.now + kRetainedLogsTimeout;
             step.bytes = is_known(context) ? "{}\n" : "";
         }
+        open_queued_streams();
         // Also check before closing the stream, because a short task can run between two polls.
         if (query_.follow && (open_ == 0 || std::holds_alternative<Tick>(input))) {
             follow_new_tasks(context);
         }
         if (has_omitted_ && !std::exchange(has_reported_omission_, true)) {
-            step.bytes += fmt::format("{{\"StreamLimit\":{}}}\n", kJobLogStreamsMax);
+            const std::size_t limit =
+                kJobLogStreamsMax + (query_.follow ? 0 : kJobLogStreamsQueuedMax);
+            step.bytes += fmt::format("{{\"StreamLimit\":{}}}\n", limit);
         }
         if (context.now >= log_nodes_deadline_) {
             log_nodes_pending_ = 0;
@@ -191,6 +204,15 @@ public:
     }
 
 private:
+    void open_queued_streams() {
+        for (; !queued_.empty() && open_ < kJobLogStreamsMax; queued_.pop_front()) {
+            NodeSource call = call_for(outputs_.emplace_back(std::move(queued_.front())), query_);
+            call.request.follow = false;
+            ++open_;
+            (*begin_more_)(std::move(call));
+        }
+    }
+
     bool admit_stream() {
         has_omitted_ = has_omitted_ || open_ >= kJobLogStreamsMax;
         return open_ < kJobLogStreamsMax;
@@ -214,18 +236,13 @@ private:
             (!query_.group.empty() && query_.group != kept->task_group)) {
             return;
         }
-        JobLogsQuery past = query_;
-        past.follow = false;
         const Uuid node = outputs_[item.call].node;
         for (const std::string& task : kept->tasks) {
             for (const char* type : {"stdout", "stderr"}) {
                 if ((query_.task.empty() || query_.task == task) &&
-                    (query_.type.empty() || query_.type == type) && admit_stream()) {
-                    outputs_.push_back(
-                        {kept->alloc_id, node, task, type, kept->task_group, kept->tasks.size()}
+                    (query_.type.empty() || query_.type == type)) {
+                    enqueue({kept->alloc_id, node, task, type, kept->task_group, kept->tasks.size()}
                     );
-                    ++open_;
-                    (*begin_more_)(call_for(outputs_.back(), past));
                 }
             }
         }
@@ -312,6 +329,7 @@ private:
     JobLogsQuery later_;
     /// Indexed by call number.
     std::vector<TaskOutput> outputs_;
+    std::deque<TaskOutput> queued_;
     /// Nodes with retained logs. Their call numbers follow those of the initial outputs.
     std::vector<Uuid> log_nodes_;
     std::size_t first_log_node_;
@@ -398,8 +416,10 @@ Outcome job_logs(const Request& request, const PathValues& path, const Context& 
         return text_response(404, "job not found");
     }
     std::vector<TaskOutput> outputs = outputs_of(context, requested);
-    const bool exceeds_limit = outputs.size() > kJobLogStreamsMax;
-    outputs.resize(std::min(outputs.size(), kJobLogStreamsMax));
+    const auto rest =
+        outputs.begin() + static_cast<std::ptrdiff_t>(std::min(outputs.size(), kJobLogStreamsMax));
+    std::vector<TaskOutput> further(rest, outputs.end());
+    outputs.erase(rest, outputs.end());
     NodeSources sources;
     for (const TaskOutput& output : outputs) {
         sources.calls.push_back(call_for(output, requested));
@@ -415,8 +435,8 @@ Outcome job_logs(const Request& request, const PathValues& path, const Context& 
     auto machine = std::make_unique<JobLogs>(
         std::move(requested), std::move(outputs), std::move(log_nodes), sources.begin_more
     );
-    if (exceeds_limit) {
-        machine->note_omission();
+    for (TaskOutput& output : further) {
+        machine->enqueue(std::move(output));
     }
     stream.machine = std::move(machine);
     stream.source = std::move(sources);
