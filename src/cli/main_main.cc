@@ -6,6 +6,10 @@
 #include "cli/program.h"
 #include "drivers/builtin/static_server.h"
 
+#include <atomic>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
 #include <string>
 #include <vector>
 #include "agent/publishing/balancer_process.h"
@@ -37,5 +41,18 @@ int main(int argc, char** argv) {
 #endif
     environment.run_agent = nl::agent::run_agent;
     environment.run_server = nl::agent::run_server;
-    return nl::cli::run(std::vector<std::string>(argv, argv + argc), environment);
+    std::atomic<int> write_error{0};
+    environment.out = [write = environment.out, &write_error](std::string_view text) {
+        write(text);
+        // A reader such as `head` may leave on purpose, and a script may close the output.
+        if (std::ferror(stdout) != 0 && errno != EPIPE && errno != EBADF) {
+            write_error = errno;
+        }
+        std::clearerr(stdout);
+    };
+    const int code = nl::cli::run(std::vector<std::string>(argv, argv + argc), environment);
+    if (write_error != 0) {
+        environment.err(std::string("Cannot write the output: ") + std::strerror(write_error) + "\n");
+    }
+    return code == 0 && write_error != 0 ? 1 : code;
 }
