@@ -30,6 +30,11 @@ std::unexpected<Error> unable_to_fit(const Context& context, Api& api, const std
             reasons = "\n" + failed_groups(context, evaluation["FailedTGAllocs"], "");
         }
     }
+    if (reasons.contains("missing drivers")) {
+        reasons +=
+            "\nThe exec driver needs the package runc or crun on a node, and -image needs Docker "
+            "or Podman.";
+    }
     return fail(
         ErrorCode::ResourceExhausted,
         "No node can run {}. It stays in the queue, and starts when one can.{}",

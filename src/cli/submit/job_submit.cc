@@ -9,6 +9,7 @@
 #include "cli/submit/submission.h"
 #include "cli/submit/submitted_files.h"
 #include "cli/submit/submitted_job.h"
+#include "cli/submit/submitter_environment.h"
 #include "io/entropy.h"
 
 #include <algorithm>
@@ -69,13 +70,16 @@ std::string submit_usage_problem(const Context& context) {
         if (context.on("print") && context.on("wait")) {
             return "Flag -print submits nothing, so it cannot be combined with -wait";
         }
+        if (context.flags().given("max-parallel") && !context.flags().given("each")) {
+            return "Flag -max-parallel requires -each";
+        }
         return submitted_command_problem(context);
     }
     std::string other =
-        first_given_flag(context, {"each", "upload", "collect", "image", "driver", "print"});
+        first_given_flag(context, {"each", "upload", "collect", "image", "driver", "print", "env"});
     if (other.empty() && mode == "attach") {
         other = first_given_flag(
-            context, {"resume", "cpus", "memory", "time", "gpus", "disk", "retries"}
+            context, {"resume", "cpus", "memory", "time", "gpus", "disk", "retries", "max-parallel"}
         );
     }
     if (!other.empty()) {
@@ -117,6 +121,44 @@ Result<std::string> choose_submission_driver(const Context& context, Api& api) {
     return drivers.front();
 }
 
+/// Items without -cpus reserve so little that dozens would run on each core, and leave no room for
+/// other jobs.
+Result<void> limit_to_cores(const Context& context, Api& api, Submission& submission) {
+    if (submission.inputs.size() <= 1 || submission.limits.cpus || submission.limits.gpus) {
+        return {};
+    }
+    const Query query{{"resources", "true"}};
+    NL_TRY_OR(
+        const Value nodes,
+        context.on("print") ? api.get_for_display({"nodes"}, query)
+                            : api.find_if_allowed({"nodes"}, query),
+        "Error submitting job"
+    );
+    std::int64_t total = 0;
+    for (const Doc node : Doc(nodes).list()) {
+        const bool takes_items = node["Status"].text() == "ready" &&
+                                 node["SchedulingEligibility"].text() == "eligible" &&
+                                 node["NodePool"].text() == "default" &&
+                                 node["Drivers"][submission.driver]["Healthy"].flag();
+        if (takes_items) {
+            const std::int64_t cores = node["NodeResources"]["Cpu"]["TotalCpuCores"].integer();
+            submission.node_cores[node["ID"].text()] = cores;
+            total += cores;
+        }
+    }
+    if (!submission.limits.max_parallel && total > 0 && total < std::ssize(submission.inputs)) {
+        submission.limits.max_parallel = total;
+        print_progress(
+            context,
+            fmt::format(
+                "Items run {} at a time, one for each core. To change that, pass -max-parallel.",
+                total
+            )
+        );
+    }
+    return {};
+}
+
 Result<void> upload_submitted_files(
     const Context& context, Api& api, const SubmittedFiles& files, Submission& submission
 ) {
@@ -152,6 +194,10 @@ Result<int> register_submitted_job(
 }
 
 Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
+    const Result<StringMap> environment = read_env_flags(context);
+    if (!environment) {
+        return context.usage_error(environment.error().message);
+    }
     NL_TRY(const SubmittedFiles files, select_submitted_files(context));
     NL_TRY(Api* const api, context.api());
     NL_TRY(const std::string driver, choose_submission_driver(context, *api));
@@ -166,10 +212,13 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
         .image = context.text("image"),
         .limits = limits,
         .waits = context.on("wait"),
+        .environment = *environment,
     };
+    NL_TRY_VOID(limit_to_cores(context, *api, submission));
     if (files.upload) {
         NL_TRY_VOID(upload_submitted_files(context, *api, files, submission));
     }
+    warn_of_ignored_environment(context, *environment);
     NL_TRY(const std::string file, submission_file(submission));
     if (context.on("print")) {
         context.ui().raw(file);
@@ -272,6 +321,14 @@ void add_job_submit_commands(Registry& registry) {
         .list_flag("collect", "Keep the results that match this pattern.")
         .text_flag("to", "Download the results here, instead of into the uploaded directory.")
         .integer_flag("cpus", "The number of cores for each item. Without it, items share cores.")
+        .integer_flag(
+            "max-parallel",
+            "How many items run at once; 0 means all that fit. Without -cpus or -gpus, it defaults "
+            "to one for each core."
+        )
+        .list_flag(
+            "env", "A variable for the command, as NAME=VALUE or as the NAME of one of yours."
+        )
         .text_flag("memory", "The memory limit of each item, such as 4G. Defaults to 300M.")
         .duration_flag("time", "The time limit of each item, such as 30m.")
         .integer_flag("gpus", "The number of GPUs for each item.")

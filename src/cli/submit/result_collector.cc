@@ -207,6 +207,30 @@ bool ResultCollector::has_unmatched_pattern() const {
     return has_one;
 }
 
+void ResultCollector::warn_of_empty_items() const {
+    std::set<std::int64_t> empty = complete_;
+    for (const auto& [name, items] : producers_) {
+        for (const std::int64_t index : items) {
+            empty.erase(index);
+        }
+    }
+    if (empty.empty() || producers_.empty()) {
+        return;
+    }
+    std::vector<std::string> inputs;
+    for (const std::int64_t index : empty | std::views::take(kMissingResultsShown)) {
+        inputs.push_back(
+            group_["Each"].at(static_cast<std::size_t>(index)).text_or(std::to_string(index))
+        );
+    }
+    context_.ui().warn(fmt::format(
+        "These items returned no file: {}{}.",
+        fmt::join(inputs, ", "),
+        empty.size() > inputs.size() ? fmt::format(" and {} more", empty.size() - inputs.size())
+                                     : ""
+    ));
+}
+
 bool ResultCollector::finish(const Value::List& items) {
     const auto has_succeeded = [](Doc item) { return item["Outcome"].text() == "succeeded"; };
     if (group_["Output"].list().empty() || std::ranges::none_of(items, has_succeeded)) {
@@ -253,6 +277,7 @@ bool ResultCollector::finish(const Value::List& items) {
                 : ""
         ));
     }
+    warn_of_empty_items();
     if (missing.empty()) {
         return !has_unmatched_pattern();
     }

@@ -42,6 +42,7 @@ private:
     /// Returns the items whose results are missing.
     std::vector<Doc> download_remaining(const Value::List& items);
     bool has_unmatched_pattern() const;
+    void warn_of_empty_items() const;
 
     const Context& context_;
     Api& api_;

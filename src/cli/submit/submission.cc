@@ -129,6 +129,38 @@ std::string verbatim_hcl_list(const std::vector<std::string>& items) {
                                             : "[\n" + join(quoted, ",\n") + ",\n]";
 }
 
+void write_spread(const Map<std::int64_t>& node_cores, compose::HclBody& spread) {
+    // With more nodes, whole percentages are too coarse.
+    constexpr std::size_t kWeightedNodesMax = 10;
+    constexpr std::int64_t kWhole = 100;
+    spread.set("attribute", "\"${node.unique.id}\"");
+    std::int64_t total = 0;
+    bool are_equal = true;
+    for (const auto& [node, cores] : node_cores) {
+        total += cores;
+        are_equal = are_equal && cores == node_cores.begin()->second;
+    }
+    if (are_equal || total == 0 || node_cores.size() > kWeightedNodesMax) {
+        return;
+    }
+    for (const auto& [node, cores] : node_cores) {
+        spread.block("target", {node}).set("percent", std::to_string(cores * kWhole / total));
+    }
+}
+
+/// Returns the task's variables, in the syntax that nodes interpolate.
+Value::Map submission_environment(const Submission& submission) {
+    Value::Map out;
+    // The sandbox has no home directories. This one is outside the collected files.
+    if (submission.driver == "exec") {
+        out["HOME"] = "${NOMAD_ALLOC_DIR}/data";
+    }
+    for (const auto& [name, value] : submission.environment) {
+        out[name] = strings::replace_all(value, "${", "$${");
+    }
+    return out;
+}
+
 void write_submission_task(const Submission& submission, compose::HclBody& task) {
     task.set_text("driver", submission.driver);
     compose::HclBody& config = task.block("config");
@@ -138,6 +170,12 @@ void write_submission_task(const Submission& submission, compose::HclBody& task)
             value.as_list() != nullptr ? verbatim_hcl_list(texts(*value.as_list()))
                                        : compose::hcl_raw_text(Doc(value).text())
         );
+    }
+    if (const Value::Map variables = submission_environment(submission); !variables.empty()) {
+        compose::HclBody& env = task.block("env");
+        for (const auto& [name, value] : variables) {
+            env.set(name, compose::hcl_raw_text(Doc(value).text()));
+        }
     }
     if (!submission.upload.empty()) {
         compose::HclBody& artifact = task.block("artifact");
@@ -171,6 +209,7 @@ Result<ItemLimits> read_item_limits(const Context& context) {
     NL_TRY(out.cpus, count_flag(context, "cpus", 1));
     NL_TRY(out.gpus, count_flag(context, "gpus", 1));
     NL_TRY(out.retries, count_flag(context, "retries", 0));
+    NL_TRY(out.max_parallel, count_flag(context, "max-parallel", 0));
     NL_TRY(out.memory_mb, mebibytes_flag(context, "memory"));
     NL_TRY(out.disk_mb, mebibytes_flag(context, "disk"));
     if (context.flags().given("time")) {
@@ -200,6 +239,9 @@ void change_item_limits(Value& job, const ItemLimits& limits) {
     }
     if (limits.disk_mb) {
         object_in(group, "EphemeralDisk")["SizeMB"] = *limits.disk_mb;
+    }
+    if (limits.max_parallel) {
+        group["MaxParallel"] = *limits.max_parallel;
     }
     if (limits.time) {
         group["MaxRunDuration"] = limits.time->ns;
@@ -294,6 +336,12 @@ Result<std::string> submission_file(const Submission& submission) {
     if (!submission.inputs.empty()) {
         group.set("each", verbatim_hcl_list(submission.inputs));
     }
+    if (limits.max_parallel.value_or(0) > 0) {
+        group.set("max_parallel", std::to_string(limits.max_parallel.value_or(0)));
+    }
+    if (submission.node_cores.size() > 1) {
+        write_spread(submission.node_cores, group.block("spread"));
+    }
     compose::HclBody& restart = group.block("restart");
     restart.set("attempts", "0");
     restart.set_text("mode", "fail");
@@ -323,6 +371,7 @@ Result<Value> submission_job(
     NL_ASSERT(parsed.job.as_map() != nullptr);
     Value::Map& group = object_in(*parsed.job.as_map(), "TaskGroups");
     object_in(group, "Tasks")["Config"] = submission_config(submission);
+    object_in(group, "Tasks")["Env"] = submission_environment(submission);
     if (!submission.inputs.empty()) {
         group["Each"] = Value::List(submission.inputs.begin(), submission.inputs.end());
     }

@@ -18,6 +18,8 @@ struct ItemLimits {
     std::optional<std::int64_t> disk_mb{};
     std::optional<std::int64_t> retries{};
     std::optional<Duration> time{};
+    /// Zero means no limit.
+    std::optional<std::int64_t> max_parallel{};
 };
 
 Result<ItemLimits> read_item_limits(const Context& context);
@@ -40,6 +42,9 @@ struct Submission {
     ItemLimits limits{};
     /// The user waits for the result.
     bool waits{};
+    StringMap environment{};
+    /// The cores of the nodes over which the items are spread, by their IDs.
+    Map<std::int64_t> node_cores{};
 };
 
 /// Returns a job ID made of the name of the command's script or program, and `suffix`.

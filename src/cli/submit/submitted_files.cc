@@ -3,6 +3,8 @@
 #include "base/strings.h"
 #include "cli/job/file_glob.h"
 #include "cli/output/one_line.h"
+#include "drivers/artifacts/extract.h"
+#include "io/files.h"
 #include "model/runs/output.h"
 
 #include <algorithm>
@@ -56,7 +58,11 @@ Result<std::vector<std::string>> match_input_pattern(
         });
     }
     if (pattern.empty() || paths.empty()) {
-        return failure("-each \"{}\" matches nothing in {}", pattern, directory);
+        return failure(
+            "-each \"{}\" matches nothing in {}",
+            strings::replace_all(pattern, "\r", "\\r"),
+            directory
+        );
     }
     return paths;
 }
@@ -93,10 +99,41 @@ Result<std::vector<std::string>> match_inputs(
     return out;
 }
 
+/// A virtualenv usually links to this machine's Python, and such a link cannot be uploaded.
+void leave_out_virtualenvs(
+    const Context& context, const std::string& directory, IgnoreRules& rules
+) {
+    for (const std::string& name :
+         io::list_directory(directory).value_or(std::vector<std::string>())) {
+        const std::string path = directory + "/" + name;
+        if (rules.ignores(name) || !io::exists(path + "/pyvenv.cfg")) {
+            continue;
+        }
+        const auto links_outside = [&](const std::string& program) {
+            std::error_code error;
+            const std::string target =
+                std::filesystem::read_symlink(path + "/bin/" + program, error);
+            const std::string link = name + "/bin/" + program;
+            return !error && !rules.ignores(link) && !drivers::link_stays_inside(link, target);
+        };
+        if (std::ranges::any_of(
+                io::list_directory(path + "/bin").value_or(std::vector<std::string>()),
+                links_outside
+            )) {
+            rules.add_gitignore("/" + name, "");
+            context.ui().warn(fmt::format(
+                "Not uploaded, because it is a virtualenv that links to this machine's Python: {}",
+                name
+            ));
+        }
+    }
+}
+
 Result<std::vector<ProjectEntry>> list_uploaded_directory(
     const Context& context, const std::string& directory
 ) {
-    NL_TRY(const IgnoreRules rules, read_ignore_rules({directory + "/.dockerignore"}));
+    NL_TRY(IgnoreRules rules, read_ignore_rules({directory + "/.dockerignore"}));
+    leave_out_virtualenvs(context, directory, rules);
     NL_TRY_OR(ProjectListing listing, list_project_files(directory, "", rules), "-upload");
     for (const std::string& note : listing.notes) {
         context.ui().warn(note);

@@ -1,0 +1,64 @@
+#include "cli/submit/submitter_environment.h"
+
+#include "base/strings.h"
+#include "expr/capture_adapter.h"
+
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include <algorithm>
+
+namespace nl::cli {
+
+Result<StringMap> read_env_flags(const Context& context) {
+    StringMap out;
+    for (const std::string& flag : context.flags().list("env")) {
+        const std::string name = flag.substr(0, flag.find('='));
+        if (!expr::contains_match(name, R"(\A[A-Za-z_]\w*\z)")) {
+            return failure(
+                "flag -env must be NAME=VALUE or NAME, but \"{}\" is not a variable's name", name
+            );
+        }
+        const std::optional<std::string> value =
+            flag.contains('=') ? flag.substr(name.size() + 1) : context.env().variable(name);
+        if (!value) {
+            return failure(
+                "flag -env names {0}, which is not set: export it, or write {0}=VALUE", name
+            );
+        }
+        if (!strings::is_utf8(*value)) {
+            return failure("the value of -env {} is not valid UTF-8", name);
+        }
+        out[name] = *value;
+    }
+    return out;
+}
+
+void warn_of_ignored_environment(const Context& context, const StringMap& passed) {
+    for (const char* variable : {"VIRTUAL_ENV", "CONDA_PREFIX"}) {
+        const std::string path = context.env().variable(variable).value_or("");
+        const auto names_it = [&](const std::string& text) { return text.contains(path); };
+        // Only raw_exec sees the node's own directories.
+        const bool is_used = context.text("driver") == "raw_exec" &&
+                             (std::ranges::any_of(context.arguments(), names_it) ||
+                              (passed.contains("PATH") && names_it(passed.at("PATH"))));
+        if (!path.empty() && !is_used && context.text("image").empty()) {
+            context.ui().warn(fmt::format(
+                "The command does not run in your Python environment {}. To bring packages, run "
+                "pip install --target deps, and pass -upload . -env PYTHONPATH=deps.",
+                path
+            ));
+            break;
+        }
+    }
+    // Scripts and services inherit empty pipes, which are no input.
+    int unread = 0;
+    if (!context.env().in_is_terminal && ::ioctl(STDIN_FILENO, FIONREAD, &unread) == 0 &&
+        unread > 0) {
+        context.ui().warn(
+            "The command does not get this standard input. Save it to a file, and pass -upload."
+        );
+    }
+}
+
+}  // namespace nl::cli
