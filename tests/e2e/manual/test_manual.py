@@ -215,8 +215,14 @@ def installed_with(settings):
 # Page -> how it is run; see run_page. Unless it says otherwise, a page begins where `nomad-lite install` ends.
 RUNS = {
     "README.md": {
-        "before": MACHINE + f"mkdir -p build/release/bin; ln -s {BINARY} build/release/bin/nomad-lite\n",
-        "after": 'curl --fail "$(nomad-lite deploy 2> /dev/null)"\n',
+        # ./run starts the agent, but neither installs packages nor builds.
+        "before": MACHINE + f"""mkdir -p build/fast/bin tools
+ln -s {BINARY} build/fast/bin/nomad-lite; ln -s {ROOT}/run {ROOT}/examples .; ln -s /bin/true tools/setup; ln -s /bin/true tools/cmake
+exec 8< <(PATH=$PWD/tools:$PATH exec ./run)
+script=$!
+grep -m 1 'Press Ctrl-C' <&8
+""",
+        "after": 'url=$(nomad-lite deploy 2> /dev/null); page=$(curl -sf $url); kill $script; cat <&8; curl -s $url && exit 1; echo $page\n',
     },
     "docs/tutorials/installing.md": {"before": MACHINE + DOWNLOADED, "after": "nomad-lite node status -self"},
     "docs/tutorials/first-day.md": {},
