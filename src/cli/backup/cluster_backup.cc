@@ -1,6 +1,6 @@
 // `cluster backup` requests, schedules and shows backups of the whole cluster.
 #include "cli/backup/backup.h"
-#include "cli/requests/retry.h"
+#include "cli/requests/wait.h"
 
 namespace nl::cli {
 namespace {
@@ -89,17 +89,12 @@ Result<int> back_up_cluster_now(Context& context, Api& api) {
     NL_TRY_OR(Value status, api.put({"cluster", "backup"}), "Error backing up");
     context.line("Started a backup, which continues if this command is interrupted");
     const std::int64_t request = Doc(status)["Requested"].integer();
-    while (Doc(status)["Completed"].integer() < request) {
+    Wait wait(context.env(), &api, {.subject = "the backup", .interval = kClusterBackupPoll});
+    while (Doc(status)["Completed"].integer() < request && wait.next_round()) {
         if (Doc(status)["Requested"].integer() < request) {
             return failure("Error backing up: the cluster's state was replaced meanwhile");
         }
-        context.env().sleep(kClusterBackupPoll);
-        const auto query = [&] { return api.get({"cluster", "backup"}); };
-        NL_TRY_OR(
-            status,
-            retry_for(context.env(), kFailoverTimeout, query),
-            "Error waiting for the backup"
-        );
+        NL_TRY_OR(status, api.get({"cluster", "backup"}), "Error waiting for the backup");
     }
     if (const std::string summary = Doc(status)["Summary"].text(); !summary.empty()) {
         context.line("Wrote the backup {}", summary);
@@ -137,6 +132,11 @@ Result<int> run_cluster_backup(Context& context, Api& api) {
 void offer_cluster_backups(const Context& context, Api& api, bool is_first_store) {
     // Only an installed cluster has cluster backups.
     const auto status = api.get({"cluster", "backup"});
+    if (!status && is_temporary(status.error())) {
+        context.ui().warn(
+            "Cannot tell whether cluster backups are scheduled: " + status.error().message
+        );
+    }
     if (!status || !Doc(*status)["Schedule"].text().empty()) {
         return;
     }

@@ -1,7 +1,7 @@
 #include "cli/operations/follow_operation.h"
 
 #include "cli/requests/older_servers.h"
-#include "cli/requests/retry.h"
+#include "cli/requests/wait.h"
 #include "cli/runs/job_result.h"
 
 #include <utility>
@@ -60,7 +60,7 @@ private:
             return;
         }
         (*api)->use_namespace(ns);
-        if ((*api)->get({"job", job})) {
+        if (!(*api)->get_for_display({"job", job}).is_null()) {
             static_cast<void>(wait_for_result(context_, **api, job, ""));
         }
     }
@@ -112,12 +112,10 @@ Result<Value> follow_operation(Context& context, Api& api, Value operation) {
     }
     const std::string id = Doc(operation)["ID"].text();
     OperationPrinter printer(context);
-    std::uint64_t index = 0;
+    Wait wait(context.env(), &api, {.subject = "the operation", .interval = seconds(2)});
     for (printer.print(operation); is_running_operation(operation); printer.print(operation)) {
-        const Query query{{"index", fmt::format("{}", index)}, {"wait", "2s"}};
-        auto latest = retry_for(context.env(), kFailoverTimeout, [&] {
-            return api.get({"operation", id}, query);
-        });
+        wait.next_round();
+        auto latest = wait.watch({"operation", id});
         if (!latest) {
             return failure(
                 "{}\nThe cluster continues without this command. Run it again to see the progress.",
@@ -125,7 +123,6 @@ Result<Value> follow_operation(Context& context, Api& api, Value operation) {
             );
         }
         operation = std::move(*latest);
-        index = api.last_index();
     }
     return operation;
 }

@@ -80,7 +80,7 @@ OperationStep OperationMachine::evacuate() {
         return enter(Phase::Starting);
     }
     state::commands::NodeDrain command{.node_id = node->id, .meta = {{"message", "node remove"}}};
-    if (was_ineligible(*node, op_.create_time)) {
+    if (was_ineligible(*node, WallTime{op_.create_time})) {
         command.meta[kWasIneligibleMeta] = "true";
     }
     command.strategy.ensure().deadline = op_.drain_deadline;
@@ -103,7 +103,7 @@ OperationStep OperationMachine::await_drain() {
     if (is_stopping()) {
         model::Node after = *node;
         after.drain_strategy.reset();
-        const bool is_eligible = !was_ineligible(*node, op_.create_time);
+        const bool is_eligible = !was_ineligible(*node, WallTime{op_.create_time});
         if (is_eligible) {
             after.scheduling_eligibility = model::NodeEligibility::Eligible;
         }
