@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Times `deploy` and `docker compose up -d --wait` for a project of three services, with no change and with one changed variable.
+"""Times `deploy` and `docker compose up -d --wait` for a project of three chained services, with no change and with one changed variable.
 
 usage: deploy_bench.py [BINARY] [--rounds R]   (as root, with Docker and micromamba, in the tests' virtual environment)
 After a change, `deploy` waits for the job's min_healthy_time, which is printed separately.
@@ -24,8 +24,8 @@ os.environ["NOMAD_LITE"] = os.path.abspath(args.binary)  # The import below read
 from compose_site import docker_site  # type: ignore[import-not-found]  # noqa: E402
 
 SERVICES = {
-    "web": {"image": "local/app:1", "ports": ["8080"]},
-    "worker": {"image": "local/app:1", "environment": {"MODE": "${MODE}"}},
+    "web": {"image": "local/app:1", "ports": ["8080"], "depends_on": ["worker"]},
+    "worker": {"image": "local/app:1", "environment": {"MODE": "${MODE}"}, "depends_on": ["db"]},
     "db": {"image": "local/app:1", "volumes": ["data:/data"]},
 }
 

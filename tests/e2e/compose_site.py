@@ -96,13 +96,35 @@ class DockerHost:
 
 
 @contextlib.contextmanager
-def docker_site(names, network=True, allows_volumes=False):
+def without_free_memory(site):
+    """Reserves all but 100 MB of the first node with a container of local/app:1."""
+    server = site.server
+    node = server.api("/v1/node/" + min(server.api("/v1/nodes"), key=lambda one: one["Name"])["ID"])
+
+    def live():
+        return [one for one in server.api(f"/v1/node/{node['ID']}/allocations") if one["ClientStatus"] in ("pending", "running")]
+    until("replaced tasks to end", lambda: all(one["DesiredStatus"] == "run" for one in live()))
+    used = sum(task["Memory"]["MemoryMB"] for one in live() for task in one["AllocatedResources"]["Tasks"].values())
+    free = node["NodeResources"]["Memory"]["MemoryMB"] - node["ReservedResources"]["Memory"]["MemoryMB"] - used
+    task = {"Name": "ballast", "Driver": "docker", "Config": {"image": "local/app:1"}, "Resources": {"MemoryMB": free - 100}}
+    here = {"LTarget": "${node.unique.id}", "Operand": "=", "RTarget": node["ID"]}
+    server.api("/v1/jobs", "PUT", {"Job": {"ID": "ballast", "Constraints": [here], "TaskGroups": [{"Name": "ballast", "Tasks": [task]}]}})
+    until("the ballast", lambda: any(one["JobID"] == "ballast" for one in live()))
+    try:
+        yield
+    finally:
+        server.api("/v1/job/ballast", "DELETE")
+        until("the ballast to end", lambda: all(one["JobID"] != "ballast" for one in live()))
+
+
+@contextlib.contextmanager
+def docker_site(names, network=True, allows_volumes=False, containerd_store=False):
     """Yields the site and its machines. The first is the server, and all publish on port 80."""
     if why := netns.why_not() or usable("docker"):
         pytest.skip(why)
     with Site(len(names) + 1) as site:
         client = 'client {\ncpu_total_compute = 20000\nmemory_total_mb = 20000\npublish {\nhttp = "0.0.0.0:80"\n}\n}\n'
-        hosts = [DockerHost(site.machine_with_engine(name, client, "volumes {\nenabled = true\n}\n" * allows_volumes)) for name in names]
+        hosts = [DockerHost(site.machine_with_engine(name, client, "volumes {\nenabled = true\n}\n" * allows_volumes, containerd_store)) for name in names]
         site.install(network=network)
         if len(names) > 1 and network:
             site.wait_linked()

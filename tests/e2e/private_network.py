@@ -13,7 +13,7 @@ import dns_client
 import netns
 import pytest
 from driver_support import busybox_layer
-from engines import RealEngine
+from engines import CONTAINERD_STORE, RealEngine, current_docker
 from harness import DEADLINE, slowdown, until
 from installed import Machine
 
@@ -195,14 +195,18 @@ class Site(netns.NetCluster):
             self.hosts.append(Host(self, name, self.behind_nat(number, nat).namespace, f"192.168.{number}.2", config))
         return self.hosts[-1]
 
-    def machine_with_engine(self, name, config="", plugin=""):
+    def machine_with_engine(self, name, config="", plugin="", containerd_store=False):
         """Adds a machine with its own Docker engine. `plugin` is added to the driver's configuration."""
         root = Path(self.folder, "d" + name)
         root.mkdir()
         endpoint = f"unix://{root}/docker.sock"
         host = self.machine(name, config + f'plugin "docker" {{\nconfig {{\nendpoint = "{endpoint}"\n{plugin}}}\n}}\n')
         host.environment["DOCKER_HOST"] = endpoint
-        host.engine = RealEngine("docker", str(root), ["--shutdown-timeout=1"], host.before)
+        flags, before = ["--shutdown-timeout=1"], host.before
+        if containerd_store:
+            host.environment["PATH"] = f"{current_docker()}:{os.environ['PATH']}"
+            flags, before = [*flags, CONTAINERD_STORE, "--storage-driver=native"], [*before, "env", "PATH=" + host.environment["PATH"]]
+        host.engine = RealEngine("docker", str(root), flags, before)
         self.engines.append(host.engine)
         return host
 

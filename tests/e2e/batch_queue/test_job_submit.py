@@ -193,6 +193,58 @@ def test_mistakes_are_explained(agent, tmp_path, arguments, code, message):
     assert done.returncode == code and message in done.stderr, done.stderr
 
 
+def test_a_memory_kill_in_a_pipeline_fails_the_item(agent):
+    done = submit(agent, "-wait", "-memory", "32M", "head -c 200M /dev/zero | tail | wc -c")
+    assert done.returncode == 137 and "out of memory" in done.stderr
+
+
+def test_resuming_replaces_a_local_result_of_the_same_size(agent, tmp_path):
+    write(tmp_path, {"good.in": "right", "bad.in": "", "none.in": "x"})
+    done = submit(agent, "-wait", "-upload", ".", "-each", "*.in", "-collect", "**/*.out", "test -s {} && (test {} = none.in || cp {} {}.out)", cwd=tmp_path)
+    assert "These items returned no file: none.in." in done.stderr
+    write(tmp_path, {"good.in.out": "stale"})
+    submit(agent, *advised(done.stderr, "-resume"), cwd=tmp_path)
+    assert (tmp_path / "good.in.out").read_text() == "right"
+
+
+def test_a_finished_item_keeps_only_what_it_wrote(agent, tmp_path):
+    write(tmp_path, {"a.in": "a", "data/large": "x" * (1 << 20), "edited": "1", "moved": "m"})
+    done = submit(agent, "-wait", "-upload", ".", "-each", "*.in", "printf 2 > edited; mv moved there; cp {} new; touch ~/cache", cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+    (alloc,) = allocs(agent, re.search(r"Waiting for (\S+)\.", done.stderr)[1])
+    local = Path(agent.data_dir, "alloc", alloc["ID"], "run", "local")
+    until("the upload to be deleted", lambda: {name for _, _, names in os.walk(local) for name in names} == {"edited", "there", "new"})
+
+
+def test_an_array_runs_one_item_per_core_and_all_output_can_be_read(agent, tmp_path):
+    cores = agent.api().get("/v1/nodes?resources=true")[0]["NodeResources"]["Cpu"]["TotalCpuCores"]
+    names = {f"{number}.in" for number in range(110 + cores)}
+    write(tmp_path, dict.fromkeys(names, ""))
+    done = submit(agent, "-wait", "-driver", "raw_exec", "-each", "*.in", "echo", cwd=tmp_path)
+    job = re.search(r"Waiting for (\S+)\.", done.stderr)[1]
+    assert f"Items run {cores} at a time" in done.stderr and agent.api().get(f"/v1/job/{job}")["TaskGroups"][0]["MaxParallel"] == cores
+    assert {line.split()[-1] for line in agent.cli("job", "logs", job).stdout.splitlines()} == names
+    assert re.search(r"max_parallel += 77", submit(agent, "-print", "-max-parallel", "77", "-each", "*.in", "echo", cwd=tmp_path).stdout)
+
+
+def test_what_a_command_does_not_get_is_named(agent, tmp_path, monkeypatch):
+    write(tmp_path, {".venv/pyvenv.cfg": "", ".venv/bin/activate": "", "deps/solver.py": "import os; print(os.environ['WORD'])"})
+    (tmp_path / ".venv/bin/python3").symlink_to("/usr/bin/python3")
+    monkeypatch.setenv("VIRTUAL_ENV", str(tmp_path / ".venv"))
+    monkeypatch.setenv("WORD", "a=${NOMAD_ALLOC_ID} %{b}")
+    with open(__file__) as rows:
+        command = start(agent, "-wait", "-upload", ".", "-env", "PYTHONPATH=deps", "-env", "WORD", "python3 -m solver", cwd=tmp_path, stdin=rows)
+    out, said = command.communicate(timeout=DEADLINE)
+    assert out == os.environ["WORD"] + "\n", said
+    assert "it is a virtualenv" in said and "your Python environment" in said and "standard input" in said
+
+
+def test_output_that_cannot_be_written_fails_the_command(agent):
+    with open("/dev/full", "w") as full:
+        command = start(agent, "-wait", "echo result", stdout=full)
+    assert "No space left" in command.communicate(timeout=DEADLINE)[1] and command.returncode == 1
+
+
 def test_a_full_node(agent):
     blocker = submit(agent, "-memory", "900M", "exec sleep 1000").stdout.strip()
     waiting = start(agent, "-wait", "-memory", "500M", "echo my turn")

@@ -1,19 +1,22 @@
 """Applies the same random project and edits with `docker compose up -d` and with `deploy`, and compares the containers from inside.
 
-NL_COMPOSE_SEEDS lists the seeds, and NL_COMPOSE_STEPS is the number of deployments after the first.
+NL_COMPOSE_SEEDS lists the seeds, and NL_COMPOSE_STEPS is the number of deployments after the first. With such a list, a seed
+also draws a second node and the image store.
 """
 
+import contextlib
 import json
 import os
 import random
 
 import pytest
-from compose_site import compose_program, docker_site
+from compose_site import compose_program, docker_site, without_free_memory
 from deploy_support import git, write
+from harness import until
 
 SEEDS = [int(seed) for seed in os.environ.get("NL_COMPOSE_SEEDS", "1").split()]
 STEPS = int(os.environ.get("NL_COMPOSE_STEPS", "6" if "NL_COMPOSE_SEEDS" in os.environ else "2"))
-MOUNTS = "/html /conf /data /rows /cache /shared"
+MOUNTS = "/html /conf /data /rows /cache /shared /schema"
 PROBES = {
     "image": "cat /www/index.html",
     "environment": r"tr '\0' '\n' < /proc/1/environ | sort",
@@ -21,14 +24,17 @@ PROBES = {
 }
 
 
-@pytest.fixture(scope="module")
-def world():
+@pytest.fixture
+def world(seed):
     compose_program()
-    with docker_site("a") as (site, (host,)):
-        for number in "12":
-            host.make_image(f"local/app:{number}", f"app {number}")
-        host.make_image("local/db:1", "db", "VOLUME /cache")
-        yield site, host
+    rng, is_drawn = random.Random(f"machines {seed}"), "NL_COMPOSE_SEEDS" in os.environ
+    names = "ab" if is_drawn and rng.random() < 0.4 else "a"
+    with docker_site(names, allows_volumes=True, containerd_store=is_drawn and rng.random() < 0.4) as (site, hosts):
+        for host in hosts:
+            for number in "12":
+                host.make_image(f"local/app:{number}", f"app {number}")
+            host.make_image("local/db:1", "db", "VOLUME /cache")
+        yield site, hosts
 
 
 class Project:
@@ -52,9 +58,22 @@ class Project:
         self.services = {"web": web, "worker": worker, "db": db, "tools": {"image": "local/app:1", "profiles": ["tools"]}}
         for service in self.services.values():
             service["restart"] = rng.choice(["always", "unless-stopped", "on-failure"])
+        if rng.random() < 0.5:
+            worker["depends_on"] = {"db": {"condition": "service_started", "restart": True}}
+        if rng.random() < 0.5:
+            self.services["admin"] = {"image": "local/app:${TAG}", "ports": ["127.0.0.1:FIXED:9001"], "restart": "always"}
+        if rng.random() < 0.4:
+            # Only a service without volumes starts before its old version stops.
+            web["volumes"] = []
+        if rng.random() < 0.6:
+            mounts = ["./migrations:/migrations:ro", "schema:/schema"]
+            self.services["migrate"] = {"image": "local/app:1", "command": "sh -c 'cat /migrations/* > /schema/tables'", "volumes": mounts}
+            db["volumes"].append("schema:/schema")
+            web["depends_on"] = {"migrate": {"condition": "service_completed_successfully"}}
         self.env = {"TAG": "1", "GREETING": "hello", "PASSWORD": "secret"}
         self.web_env = {"COLOR": "red", "OLD_TOKEN": "abc"}
         self.files = {"html/index.html": "one", "html/old.html": "old", "conf/app.ini": "one", ".gitignore": ".env\nweb.env\ndata\n"}
+        self.files |= {"migrations/.gitkeep": "", "migrations/0": "users"}
         host.docker("tag", "local/app:1", self.tag)
 
     def create(self, directory):
@@ -66,7 +85,8 @@ class Project:
 
     def write(self, directory):
         files = {name: "".join(f"{key}={value}\n" for key, value in values.items()) for name, values in ((".env", self.env), ("web.env", self.web_env))}
-        files["compose.yaml"] = json.dumps({"services": self.services, "volumes": {"rows": {}, "shared": {}}}, indent=1)
+        files["compose.yaml"] = json.dumps({"services": self.services, "volumes": {"rows": {}, "shared": {}, "schema": {}}}, indent=1)
+        files["compose.yaml"] = files["compose.yaml"].replace("FIXED", "3001" if directory.name.startswith("shop") else "3002")
         for name, text in (files | self.files).items():
             if text is None:
                 (directory / name).unlink(missing_ok=True)
@@ -115,6 +135,9 @@ class Project:
         self.files[name] = None if name == "html/old.html" and self.files[name] else self.word()
         self.may_restart.add(service)
 
+    def edit_migrations(self):
+        self.files[f"migrations/{self.serial}"] = self.word()
+
     def edit_services(self):
         if not self.services.pop("cron", None):
             self.services["cron"] = {"image": "local/app:2", "restart": "always"}
@@ -131,32 +154,44 @@ class Project:
 class Side:
     """The containers of one of the two programs."""
 
-    def __init__(self, host, list_containers):
-        self.host, self.list_containers, self.containers = host, list_containers, {}
+    def __init__(self, hosts, containers_on):
+        self.hosts, self.containers_on, self.containers = hosts, containers_on, {}
+
+    def list_containers(self):
+        """Returns the machine, the ID and the start time of each service's container."""
+        return {service: (host, container, host.docker("inspect", "-f", "{{.State.StartedAt}}", container))
+                for host in self.hosts for service, container in self.containers_on(host).items()}
+
+    def inside(self, service, script):
+        host, container, _ = self.containers[service]
+        return host.inside(container, script)
 
     def observe(self, may_restart):
         earlier, self.containers = self.containers, self.list_containers()
         seen = {"services": sorted(self.containers)}
         for service, container in self.containers.items():
-            outputs = self.host.inside(container, "; echo @@; ".join(PROBES.values())).split("@@\n")
+            outputs = self.inside(service, "; echo @@; ".join(PROBES.values())).split("@@\n")
             for what, output in zip(PROBES, outputs, strict=True):
                 seen[f"{what} of {service}"] = [line for line in output.splitlines() if not line.startswith(("NOMAD_", "HOSTNAME="))]
             if service not in may_restart:
                 seen[f"restart of {service}"] = earlier.get(service) != container
+        if "admin" in earlier:
+            seen["move of the fixed port"] = earlier["admin"][0] is not self.containers["admin"][0]
         return seen
 
     def write_rows(self, step):
         for service, places in (("db", "/data /rows /cache"), ("web", "/html /shared")):
-            self.host.inside(self.containers[service], f"for d in {places}; do [ ! -d $d ] || echo {step} >> $d/written; done")
+            self.inside(service, f"for d in {places}; do [ ! -d $d ] || echo {step} >> $d/written; done")
 
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_deploy_does_what_compose_does(world, tmp_path, seed):
-    site, host = world
+    site, hosts = world
+    host = hosts[0]
     rng, job, reference = random.Random(seed), f"shop{seed}", f"reference{seed}"
     project = Project(rng, host, job)
-    ours = Side(host, lambda: host.job_containers(site.server.api(f"/v1/job/{job}/allocations")))
-    theirs = Side(host, lambda: host.compose_containers(reference))
+    ours = Side(hosts, lambda one: one.job_containers(site.server.api(f"/v1/job/{job}/allocations")))
+    theirs = Side([host], lambda one: one.compose_containers(reference))
     history, differences = [], []
     for name in (job, reference):
         project.create(tmp_path / name)
@@ -173,7 +208,11 @@ def test_deploy_does_what_compose_does(world, tmp_path, seed):
                 checkout = tmp_path / f"checkout{step}"
                 git(tmp_path, "clone", "-q", job, checkout.name)
             host.compose(tmp_path / reference, *project.flags, "up", "-d", "--remove-orphans", "--pull", "never", **project.shell)
-            done = host.deploy(checkout, *project.flags, code=None, **project.shell)
+            # A new service needs room of its own.
+            is_full = rng.random() < 0.3 and len(hosts) == 1 and set(host.compose_containers(reference)) <= set(ours.containers)
+            history[-1] += " on a full node" * is_full
+            with without_free_memory(site) if is_full else contextlib.nullcontext():
+                done = host.deploy(checkout, *project.flags, code=None, **project.shell)
             if done.returncode != 0:
                 differences.append(f"{history[-1]}: deploy failed:\n{done.stderr}")
                 break
@@ -182,6 +221,12 @@ def test_deploy_does_what_compose_does(world, tmp_path, seed):
             project.may_restart.clear()
             for side in (ours, theirs):
                 side.write_rows(step)
+        if "NL_COMPOSE_SEEDS" in os.environ and not differences:
+            # A crash after the tag has moved brings the deployed image back.
+            host.make_image(project.tag, "not deployed")
+            host.docker("kill", ours.containers["worker"][1])
+            until("the worker to return", lambda: "worker" in ours.containers_on(host), 60)
+            assert ours.observe(set())["image of worker"] == [f"app {project.edition}"]
     finally:
         host.compose(tmp_path / reference, "--profile", "tools", "down", "-v", "-t", "0", code=None)
         site.server.cli("job", "stop", "-detach", job, check=False)
