@@ -14,6 +14,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import check_requests
 import check_terms
 import unity_groups
 
@@ -79,6 +80,14 @@ def terms(new: set[str], names: list[str]) -> bool:
     return good
 
 
+def requests(names: list[str]) -> bool:
+    """Checks the error handling of all commands, because a finding is a bug and not a matter of style."""
+    found = [f"{name}:{number}: {finding}\n" for name in names if name.startswith("src/cli/") and name.endswith(CPP) and (ROOT / name).is_file()
+             for number, finding in check_requests.findings((ROOT / name).read_text())]
+    print(*found, sep="", end="")
+    return not found
+
+
 def is_python(name: str) -> bool:
     if name.endswith(".py"):
         return True
@@ -140,6 +149,7 @@ def main() -> int:
     python = [name for name in names if is_python(name)]
     typed = [name for name in python if not name.startswith("tests/")]
     good = terms(set(new), options.files or lines_of("git", "ls-files"))
+    good &= requests(options.files or lines_of("git", "ls-files"))
     if cpp:
         good &= run("clang-format", [BIN / "clang-format", "--dry-run", "--Werror", *cpp])
     if python:

@@ -120,8 +120,8 @@ Result<WallTime> parse_restore_time(std::string text) {
 
 /// Older servers ignore the fields that they do not know.
 Result<void> check_servers_know_databases(Api& api, const std::string& name, const Query& query) {
-    const auto status = api.get({"volume", "backup", name}, query);
-    if (status && Doc(*status)["RestorableTime"].is_null()) {
+    NL_TRY(const Value status, api.find_if_allowed({"volume", "backup", name}, query));
+    if (!status.is_null() && Doc(status)["RestorableTime"].is_null()) {
         return failure("the servers are too old for this setting: upgrade them first");
     }
     return {};
@@ -316,8 +316,9 @@ Result<int> run_volume_backup(Context& context, Api& api) {
         const Value started, api.put({"volume", "backup", name}, query, plan), "Error backing up"
     );
     NL_TRY(const int code, follow_backup_job(context, api, started));
-    if (const auto status = api.get({"volume", "backup", name}, query); status && code == 0) {
-        warn_of_unsaved_key(context, *status);
+    const Value status = api.get_for_display({"volume", "backup", name}, query);
+    if (!status.is_null() && code == 0) {
+        warn_of_unsaved_key(context, status);
     }
     return code;
 }
@@ -360,11 +361,11 @@ Result<std::string> create_restore_volume(Context& context, Api& api) {
 }
 
 void print_schedule_after_restore(const Context& context, Api& api, const std::string& name) {
-    const auto response = api.get({"volume", "backup", name}, backup_query(context));
-    if (!response) {
+    const Value response = api.get_for_display({"volume", "backup", name}, backup_query(context));
+    if (response.is_null()) {
         return;
     }
-    const Doc status(*response);
+    const Doc status(response);
     if (status["Schedule"].text().empty()) {
         context.line(
             "\"{}\" has no backup schedule; `volume backup -schedule` sets one",
@@ -487,7 +488,7 @@ std::vector<FlagSpec> backup_volume_flags() {
 }  // namespace
 
 const char* key_export_command(Api& api) {
-    const Value status = api.get({"cluster", "backup"}).value_or(Value());
+    const Value status = api.get_for_display({"cluster", "backup"});
     return Doc(status)["Schedule"].text().empty() ? kVolumeKeyExport
                                                   : "cluster backup -key > recovery.key";
 }
@@ -538,26 +539,27 @@ Result<void> schedule_new_volume(
 
 void show_volume_backups(const Context& context, Api& api, const char* type, Doc volume) {
     const std::string id = volume["ID"].text();
-    if (const auto status = api.get({"volume", "backup", id}, backup_query(type, volume))) {
-        show_backup_status(context, *status);
+    const Value status = api.get_for_display({"volume", "backup", id}, backup_query(type, volume));
+    if (!status.is_null()) {
+        show_backup_status(context, status);
     }
 }
 
 bool show_static_volume_backups(const Context& context, Api& api, const std::string& name) {
-    const auto nodes = context.wants_object() ? Result<Value>() : api.get({"nodes"});
+    const Value nodes = context.wants_object() ? Value() : api.get_for_display({"nodes"});
     bool shown = false;
-    const Value none;
-    for (const Value& item : Doc(nodes ? *nodes : none).list()) {
+    for (const Value& item : Doc(nodes).list()) {
         const Doc node(item);
         if (node["HostVolumes"][name].is_null()) {
             continue;
         }
-        const auto status =
-            api.get({"volume", "backup", name}, {{"type", "host"}, {"node_id", node["ID"].text()}});
+        const auto status = api.get_for_display(
+            {"volume", "backup", name}, {{"type", "host"}, {"node_id", node["ID"].text()}}
+        );
         const Pairs head{
             {"Name", name}, {"Node ID", node["ID"].text()}, {"Node Name", node["Name"].text()}
         };
-        if (status && show_backup_status(context, *status, head)) {
+        if (!status.is_null() && show_backup_status(context, status, head)) {
             context.line("");
             shown = true;
         }

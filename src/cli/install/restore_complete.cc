@@ -8,7 +8,7 @@
 #include "cli/operations/restored_jobs.h"
 #include "cli/operator/operator_store.h"
 #include "cli/requests/lookup.h"
-#include "cli/requests/retry.h"
+#include "cli/requests/wait.h"
 #include "install/agent_files.h"
 #include "io/files.h"
 #include "wire/json.h"

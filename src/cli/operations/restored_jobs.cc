@@ -1,6 +1,6 @@
 #include "cli/operations/restored_jobs.h"
 
-#include "cli/requests/retry.h"
+#include "cli/requests/wait.h"
 
 #include <algorithm>
 
@@ -46,7 +46,7 @@ public:
 private:
     template <class... Segments>
     Result<Value> read(const Segments&... path) {
-        return retry_for(context_.env(), kFailoverTimeout, [&] { return api_.get({path...}); });
+        return api_.get({path...});
     }
 
     bool is_source_of(Doc request) const {
@@ -106,7 +106,12 @@ private:
         const Environment& env = context_.env();
         const WallTime start = env.now();
         WallTime last_pending = start;
-        for (; env.now() < start + kRestoredJobStartsWithin; env.sleep(kRestoredJobPollInterval)) {
+        const WaitOptions options{
+            .subject = "job " + job,
+            .timeout = kRestoredJobStartsWithin,
+            .interval = kRestoredJobPollInterval
+        };
+        for (Wait wait(env, &api_, options); wait.next_round();) {
             NL_TRY(const Value alloc, newest_allocation(job, group));
             const Value task = database_state(alloc, group);
             const bool has_failed = Doc(alloc)["ClientStatus"].text() == "failed" ||
@@ -148,6 +153,7 @@ Result<void> await_unchecked_databases(const Context& context, Doc operation) {
             continue;
         }
         NL_TRY(const auto api, context.open_api());
+        api->set_read_retries({&context.env(), kFailoverTimeout});
         api->use_namespace(volume["Original"]["Namespace"].text());
         RestoredVolume restored(context, *api, volume["Original"], operation["TargetID"].text());
         NL_TRY_VOID(restored.await_jobs());
