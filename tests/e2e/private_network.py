@@ -129,10 +129,10 @@ class Host(Machine, Place):
         self.tunnel = "nlwg" + self.router.namespace.split("-")[-1]
         self.key = self.root / "var/lib/nomad-lite/client/private-network/key"
 
-    def api(self, path, method="GET"):
+    def api(self, path, method="GET", body=None):
         link = http.client.HTTPSConnection("127.0.0.1", 4646, timeout=DEADLINE, context=ssl.create_default_context(cafile=self.files / "ca.pem"))
         with self.entered(), contextlib.closing(link):
-            link.request(method, path, headers={"X-Nomad-Token": next(self.files.glob("*token")).read_text().strip()})
+            link.request(method, path, body and json.dumps(body), headers={"X-Nomad-Token": next(self.files.glob("*token")).read_text().strip()})
             response = link.getresponse()
             return json.loads(response.read()) if response.status == 200 else None
 

@@ -111,9 +111,10 @@ def job_submit(cluster):
     site = Site(cluster)
     runs, result = Path(cluster.folder, "runs"), site.directory / "result"
     runs.touch()
-    script = f"echo >> {runs}; cp web.nomad.hcl result"
+    (site.directory / "input").write_text("rows")
+    script = f"echo >> {runs}; cp input result"
     return Trial(["job", "submit", "-wait", "-driver=raw_exec", "-upload", site.directory, "-collect", "result", script],
-                 lambda: result.read_text() == (site.directory / "web.nomad.hcl").read_text(), lambda: len(runs.read_text()) <= 1 and site.keeps_first())
+                 lambda: result.read_text() == "rows", lambda: len(runs.read_text()) <= 1 and site.keeps_first())
 
 
 def job_run(cluster):
@@ -173,7 +174,7 @@ def volume_restore(cluster):
     def has_either():
         until("the end of the restore", lambda: all(job["Status"] == "dead" for job in site.api.get("/v1/jobs")), 5 * DEADLINE)
         return site.rows().read_text() in ("rows", "later")
-    return Trial(["volume", "restore", "data"], lambda: site.rows().read_text() == "rows", has_either)
+    return Trial(["volume", "restore", "-replace", "data"], lambda: site.rows().read_text() == "rows", has_either)
 
 
 SCENARIOS = [deploy, deploy_a_failed_version_again, job_submit, job_run, job_restart, job_rollback, var_set, var_set_a_bad_value, node_drain, node_remove,

@@ -78,7 +78,7 @@ def test_a_restart_skips_the_canary_of_a_failed_version():
         deploy(agent.api(), service("web", 32, **never))
         agent.api().put("/v1/jobs", {"Job": service("web", 32, {"Env": {"WORD": "bad"}}, **never)})
         agent.api().wait_allocs("web", lambda allocs: any(a["ClientStatus"] == "failed" for a in allocs))
-        agent.cli("job", "cancel", "web")
+        agent.cli("deployment", "fail", "-detach", agent.api().get("/v1/job/web/deployment")["ID"], check=False)
         assert agent.cli("job", "restart", "web").stdout.count("Restarting running tasks") == 1
 
 
