@@ -206,7 +206,8 @@ TEST_F(OneWriter, ASupersededDiskIsDeletedOnlyIfThatEndsAShortage) {
     w.call({.method = protocol::CallMethod::Gc});
     ASSERT_NE(w.node->alloc(id), nullptr);
     w.feed(DiskRoom{.used = 99, .free_bytes = 900 << 20});
-    EXPECT_THAT(w.events(id, "main"), HasSubstr("Disk Deleted"));
+    w.advance(seconds(1));
+    EXPECT_EQ(w.last_state(id, "main").events.back().type, "Disk Deleted");
     EXPECT_EQ(w.node->alloc(id), nullptr);
     EXPECT_TRUE(w.watches.empty());
 }
