@@ -61,8 +61,7 @@ SERVICES = """trap "kill -STOP -1; kill -TERM -1; kill -CONT -1" USR1
 wait_for() { until [ -e "$1" ]; do sleep 0.3; done; }
 serve() {
   while wait_for "$1.enabled"; do
-    # The kernel shares the CPU among sessions and cgroups. In the test's session, all agents together would get as much as one machine's containers.
-    setsid sh -c "exec $2" >> "$3" 2>&1 &
+    sh -c "exec $2" >> "$3" 2>&1 &
     echo $! > "/run/$1.service"
     wait $!
     rm "/run/$1.service"
