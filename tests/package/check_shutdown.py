@@ -23,7 +23,7 @@ echo 'client { options = { "fingerprint.denylist" = "env_aws,env_gce,env_azure,e
 ./nomad-lite install
 echo Hello | tee site/index.html > app/page
 ./nomad-lite deploy site
-./nomad-lite deploy -run 'python3 -m http.server $PORT' app
+./nomad-lite deploy -command 'python3 -m http.server $PORT' app
 echo shutting-down
 systemctl --no-block poweroff
 """

@@ -728,7 +728,7 @@ TEST_F(Queueing, AStoppedChildCountsUntilItHasExited) {
     cluster.add_node(node(2));
     add_parent(1);
     cluster.run_job(child("a", 1));
-    apply(state::commands::JobRegister{.job = child("b", 1)});
+    apply(state::commands::JobRegister{.job = std::make_shared<model::Job>(child("b", 1))});
     // Without an evaluation, nothing stops its allocation.
     apply(state::commands::JobDeregister{.namespace_ = "default", .job_id = "a"});
     cluster.advance(seconds(5));
