@@ -1,5 +1,4 @@
-// `deploy` finds or generates a directory's job file, builds its images, registers the job,
-// monitors the rollout and prints the URL.
+#include "cli/deploy/deploy.h"
 
 #include "base/strings.h"
 #include "cli/deploy/address.h"
@@ -7,7 +6,6 @@
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/file_flags.h"
 #include "cli/deploy/generation.h"
-#include "cli/deploy/hook.h"
 #include "cli/deploy/image_tags.h"
 #include "cli/deploy/imported_values.h"
 #include "cli/deploy/job_adjustments.h"
@@ -21,8 +19,8 @@
 #include "cli/deploy/run_once.h"
 #include "cli/deploy/secrets.h"
 #include "cli/deploy/takeover.h"
+#include "cli/deploy/version_submitter.h"
 #include "cli/deploy/volume_files.h"
-#include "cli/job/job_changed.h"
 #include "cli/text_file.h"
 #include "detect/application.h"
 #include "detect/dockerfile.h"
@@ -85,6 +83,14 @@ std::string downtime_reason(Doc job) {
         }
     }
     return "";
+}
+
+bool has_image_artifact(Doc job) {
+    return std::ranges::any_of(tasks_of_job(job), [](Doc task) {
+        return std::ranges::any_of(task["Artifacts"].list(), [](Doc artifact) {
+            return artifact["GetterSource"].text().starts_with(api::kImageSource);
+        });
+    });
 }
 
 std::string first_check_type(Doc job) {
@@ -155,25 +161,29 @@ public:
         }
         print_notes(draft);
         NL_TRY_VOID(check_mounts_outlive_push(context_, directory_, planned));
-        auto deployed = deploy(draft, placeholders);
+        VersionSubmitter submitter(
+            context_, api_, file_, id_, before_, project() != nullptr ? &project()->result : nullptr
+        );
+        auto deployed = deploy(draft, placeholders, submitter);
         const bool may_continue =
-            !deployed && is_temporary(deployed.error()) && may_be_registered();
-        const bool is_waiting =
-            !deployed && registered_ && deployed.error().code == ErrorCode::ResourceExhausted;
-        const bool has_failed = !deployed && !is_waiting && !is_released_ && !may_continue;
+            !deployed && is_temporary(deployed.error()) && submitter.may_be_registered();
+        const bool is_waiting = !deployed && submitter.is_registered() &&
+                                deployed.error().code == ErrorCode::ResourceExhausted;
+        const bool has_failed =
+            !deployed && !is_waiting && !submitter.is_released() && !may_continue;
         if (has_failed && !before_.is_null()) {
             undo_value_import(context_, api_, id_, values_);
-        } else if (registered_ && project() != nullptr && !is_preview()) {
+        } else if (submitter.is_registered() && project() != nullptr && !is_preview()) {
             store_project_inputs(context_, api_, *project());
         }
         if (deployed) {
             return 0;
         }
-        warn_of_changed_services();
+        submitter.warn_of_changed_services();
         context_.ui().error(
             deployed.error().message +
             (may_continue ? ". The deployment may still succeed. More: nomad-lite job status " + id_
-                          : running_version_note())
+                          : submitter.running_version_note())
         );
         return is_waiting ? 2 : 1;
     }
@@ -263,7 +273,10 @@ private:
         if (project() != nullptr && project()->registered.is_null()) {
             warn_of_fixed_ports(job);
         }
-        if (generated_->imported && !job.is_null() && !file_.text.contains("publish {")) {
+        // Only the web service belongs to a group, and not to a task.
+        const auto has_web_service = [](Doc group) { return !group["Services"].list().empty(); };
+        if (generated_->imported && !job.is_null() &&
+            std::ranges::none_of(job["TaskGroups"].list(), has_web_service)) {
             context_.ui().warn(
                 "No service of the compose file has a known web port, so there is no URL. -port "
                 "selects one."
@@ -314,14 +327,7 @@ private:
     /// Returns true if a version of the job runs, or one that was stopped had become healthy.
     Result<bool> has_been_healthy() {
         NL_TRY(const auto running, running_version(api_, id_));
-        return running || is_new_file() ? running.has_value() : has_stable_version();
-    }
-
-    Result<bool> has_stable_version() {
-        NL_TRY(const Value history, api_.find_if_allowed({"job", id_, "versions"}));
-        return std::ranges::any_of(Doc(history)["Versions"].list(), [](Doc version) {
-            return version["Stable"].flag();
-        });
+        return running || is_new_file() ? running.has_value() : has_stable_version(api_, id_);
     }
 
     Result<int> stop_preview() {
@@ -346,8 +352,7 @@ private:
                 entry.first == "image"
                     ? !dockerfile_of(context_, tree_, draft).empty() || is_image_given(context_)
                     : project() != nullptr || !detect::compose_file_in(tree_).empty();
-            return !is_built && !file_.text.contains("image::") &&
-                   read_job_file(others).has_value();
+            return !is_built && !has_image_artifact(draft) && read_job_file(others).has_value();
         });
         if (is_image_given(context_) && placeholders.size() != 1) {
             return failure(
@@ -577,7 +582,7 @@ private:
         }
     }
 
-    Result<void> deploy(Doc draft, StringMap placeholders) {
+    Result<void> deploy(Doc draft, StringMap placeholders, VersionSubmitter& submitter) {
         const StringMap directories = take_directory_variables(draft, placeholders);
         // The slow steps come first, so that the user stops a running project only after them.
         NL_TRY(StringMap images, images_for(draft, placeholders));
@@ -622,12 +627,12 @@ private:
         NL_TRY_VOID(store_secrets_if_allowed(job));
         mark_changed_values(job, values_, before_);
         NL_TRY_VOID(prepare(job));
-        auto released = release(std::move(job), images);
+        auto released = submitter.submit(std::move(job), images);
         if (released && plan.is_new_version && !before_.is_null()) {
             warn_of_moved_ports(plan.adjustments.preferred_nodes);
         }
-        if (released || !registered_ || released.error().code != ErrorCode::Unimplemented ||
-            !is_health_assumed()) {
+        if (released || !submitter.is_registered() ||
+            released.error().code != ErrorCode::Unimplemented || !is_health_assumed()) {
             return released;
         }
         // An open port is too little evidence that such an application works.
@@ -643,7 +648,7 @@ private:
         file_ = generated_->file;
         NL_TRY(job, job_with_images(images, commit));
         NL_TRY(job, as_deployed(std::move(job)));
-        return release(std::move(job), images);
+        return submitter.submit(std::move(job), images);
     }
 
     Result<Value> job_with_images(const StringMap& images, const std::string& commit) {
@@ -663,58 +668,6 @@ private:
                generated_->application.health == "/" &&
                generated_->application.kind != detect::Application::Kind::Site &&
                running_check_ != "http" && (is_new_file() || !is_preview());
-    }
-
-    /// Registers the job, waits for it and prints its URL.
-    Result<void> release(Value job, const StringMap& images) {
-        Value::Map request;
-        // A preview omits the source, because resubmitting it would replace the main job.
-        if (!is_preview()) {
-            request["Submission"] = Value::Map{
-                {"Source", file_.text},
-                {"Format", "hcl2"},
-                {"VariableFlags", Value::Map(images.begin(), images.end())}
-            };
-        }
-        const bool had_certificate = has_certificate(context_, api_, job);
-        request["Job"] = std::move(job);
-        NL_TRY(Value stored, register_job(request));
-        const bool is_same =
-            !before_.is_null() && Doc(before_)["Version"].integer() == registered_->version;
-        NL_TRY(const std::string status, is_same ? status_of_version() : std::string());
-        if (status == "failed") {
-            NL_TRY(stored, try_again(request));
-        } else if (is_same) {
-            print_progress(
-                context_, fmt::format("Nothing has changed since version {}.", registered_->version)
-            );
-        }
-        if (launches_child_jobs(stored)) {
-            return tell_launches(request, stored);
-        }
-        const bool waits = !context_.on("detach");
-        bool is_settled = status == "successful";
-        if (waits && is_same && status.empty()) {
-            NL_TRY(const auto running, running_version(api_, id_));
-            is_settled = running.has_value();
-        }
-        if (!waits) {
-            print_progress(
-                context_,
-                fmt::format(
-                    "{0}, version {1} is registered. More: nomad-lite job status {0}",
-                    id_,
-                    registered_->version
-                )
-            );
-        } else if (!is_settled) {
-            NL_TRY_VOID(follow_version(context_, api_, file_, *registered_));
-            is_released_ = true;
-            NL_TRY_VOID(follow_last_steps(context_, api_, file_, *registered_));
-        } else {
-            NL_TRY_VOID(check_still_running(api_, stored));
-        }
-        return print_deployed_address(context_, api_, file_, stored, had_certificate, waits);
     }
 
     /// The job file may be older than the Dockerfile's VOLUME.
@@ -741,149 +694,6 @@ private:
         }
     }
 
-    /// Registers the job and returns it as stored.
-    Result<Value> register_job(const Value& request) {
-        has_sent_job_ = true;
-        NL_TRY_OR(
-            const Value reply,
-            api_.put({"jobs"}, {}, request),
-            "failed to register the job in {}",
-            file_.name
-        );
-        if (const std::string warnings = Doc(reply)["Warnings"].text(); !warnings.empty()) {
-            context_.ui().warn(warnings);
-        }
-        NL_TRY(Value stored, api_.get({"job", id_}));
-        registered_ = {id_, Doc(stored)["Version"].integer(), Doc(reply)["EvalID"].text()};
-        registered_index_ = Doc(stored)["JobModifyIndex"].integer();
-        return stored;
-    }
-
-    /// A registration may have been applied although its response was an error. The new version
-    /// then needs its values.
-    bool may_be_registered() {
-        if (!has_sent_job_ || registered_) {
-            return has_sent_job_;
-        }
-        const auto stored = api_.find({"job", id_});
-        return stored ? Doc(*stored)["JobModifyIndex"].integer() !=
-                            Doc(before_)["JobModifyIndex"].integer()
-                      : is_temporary(stored.error());
-    }
-
-    /// Returns the deployment status of the registered version; empty if it has no deployment.
-    Result<std::string> status_of_version() {
-        NL_TRY(const Value deployment, api_.find_if_allowed({"job", id_, "deployment"}));
-        return Doc(deployment)["JobVersion"].integer() == registered_->version
-                   ? Doc(deployment)["Status"].text()
-                   : "";
-    }
-
-    /// Retries a failed version, since the cause (a secret or a node) may have been fixed. Only a
-    /// new version gets a new deployment, so the job is stopped first to force one.
-    Result<Value> try_again(const Value& request) {
-        // The healthy services of a project that has never worked as a whole may be restarted.
-        NL_TRY(const auto running, running_version(api_, id_));
-        NL_TRY(const bool was_stable, has_stable_version());
-        if (running && (project() == nullptr || was_stable)) {
-            return failure(
-                "nothing has changed since version {}, which failed. More: nomad-lite explain {}",
-                registered_->version,
-                id_
-            );
-        }
-        print_progress(
-            context_, fmt::format("Version {} failed earlier; retrying.", registered_->version)
-        );
-        NL_TRY_VOID(api_.remove({"job", id_}));
-        return register_job(request);
-    }
-
-    Result<void> tell_launches(const Value& request, Doc job) {
-        const std::string title = fmt::format("{}, version {}", id_, registered_->version);
-        const Doc periodic = job["Periodic"];
-        if (periodic.is_null()) {
-            print_progress(
-                context_,
-                fmt::format("{}: runs when dispatched: nomad-lite job dispatch {}", title, id_)
-            );
-            return {};
-        }
-        std::vector<std::string> schedules;
-        for (const Value& one : periodic["Specs"].list()) {
-            schedules.push_back(Doc(one).text());
-        }
-        const Value plan = for_display(api_.put({"job", id_, "plan"}, {}, request));
-        const WallTime next = read_time(Doc(plan)["NextPeriodicLaunch"]);
-        const CivilTime clock = to_civil(next);
-        print_progress(
-            context_,
-            fmt::format(
-                "{}: runs at {}{}. To run it now: nomad-lite job periodic force {}",
-                title,
-                schedules.empty() ? periodic["Spec"].text()
-                                  : fmt::format("{}", fmt::join(schedules, " and ")),
-                next.is_zero() ? ""
-                               : fmt::format(
-                                     ", next on {} {:02}:{:02} UTC",
-                                     format_day_and_month(next),
-                                     clock.hour,
-                                     clock.minute
-                                 ),
-                id_
-            )
-        );
-        return {};
-    }
-
-    /// The groups of a project are updated side by side, so a failure can leave it with two
-    /// versions.
-    void warn_of_changed_services() {
-        if (!registered_ || before_.is_null() || is_released_ || project() == nullptr ||
-            !project()->result.has_separate_groups) {
-            return;
-        }
-        const Value allocs = api_.get_for_display({"job", id_, "allocations"});
-        std::set<std::string> changed;
-        for (const Doc alloc : Doc(allocs).list()) {
-            const bool is_new = alloc["JobVersion"].integer() == registered_->version &&
-                                alloc["CreateIndex"].integer() > registered_index_;
-            if (is_new && !alloc["DeploymentStatus"]["Canary"].flag()) {
-                changed.insert(alloc["TaskGroup"].text());
-            }
-        }
-        if (!changed.empty()) {
-            context_.ui().warn(fmt::format(
-                "Version {} has already started for these services: {}.",
-                registered_->version,
-                fmt::join(changed, ", ")
-            ));
-        }
-    }
-
-    /// Returns a suffix for a failure message that states which version is still running.
-    std::string running_version_note() {
-        const Doc before(before_);
-        if (before.is_null() || before["Stop"].flag() || is_released_) {
-            return "";
-        }
-        const std::int64_t version = before["Version"].integer();
-        const bool is_replaced = registered_ && registered_->version != version;
-        const auto running = for_display(running_version(
-            api_, id_, is_replaced ? std::optional(registered_->version) : std::nullopt
-        ));
-        if (running || (!registered_ && launches_child_jobs(before_))) {
-            // A revert gives the same instances a later version number.
-            return fmt::format(
-                ". Version {} is still running.",
-                running ? std::min(running->version, version) : version
-            );
-        }
-        const Value now = api_.get_for_display({"job", id_});
-        const bool went_back = is_replaced && Doc(now)["Version"].integer() > registered_->version;
-        return went_back ? ". Reverting to the last healthy version." : "";
-    }
-
     Context& context_;
     Api& api_;
     const std::string directory_;
@@ -902,153 +712,12 @@ private:
     Value before_;
     /// The type of the check of the running version, if the job file was generated again.
     std::string running_check_;
-    bool has_sent_job_{false};
-    std::optional<DeployedVersion> registered_;
-    std::int64_t registered_index_{};
-    /// The registered version's services are healthy, so it stays even if a last step fails.
-    bool is_released_{false};
 };
-
-Result<int> run_deploy(Context& context) {
-    if (context.flags().given("hook")) {
-        for (const std::string& flag : given_file_flags(context)) {
-            if (flag != "name") {
-                return failure(
-                    "-{} cannot be used with -hook; generate the job file with nomad-lite deploy "
-                    "and commit it",
-                    flag
-                );
-            }
-        }
-        for (const char* flag :
-             {"dockerfile",
-              "build-arg",
-              "build-secret",
-              "replace",
-              "f",
-              "profile",
-              "env-file",
-              "local-image"}) {
-            if (context.flags().given(flag)) {
-                return failure(
-                    "-{} cannot be used with -hook; add it to the deploy function in the hook", flag
-                );
-            }
-        }
-        NL_TRY_VOID(write_hook(context, context.text("hook")));
-        return 0;
-    }
-    if (context.flags().given("ttl") && !context.flags().given("preview")) {
-        return context.usage_error("-ttl requires -preview; for other jobs, set ttl in the job file"
-        );
-    }
-    if (context.on("no-build") && context.flags().given("image")) {
-        return context.usage_error("-no-build and -image cannot be used together");
-    }
-    if (context.flags().given("local-image") &&
-        (context.on("no-build") || context.flags().given("image"))) {
-        return context.usage_error("-local-image cannot be used with -no-build or -image");
-    }
-    const std::string named = context.arguments().empty() ? "." : context.argument(0);
-    std::error_code error;
-    const std::filesystem::path directory = std::filesystem::canonical(named, error);
-    if (error || !std::filesystem::is_directory(directory, error)) {
-        return failure("{} is not a directory; use -file to specify a job file", named);
-    }
-    NL_TRY(const auto api, context.api());
-    return Deploy(context, *api, directory.string()).run();
-}
 
 }  // namespace
 
-void add_deploy_commands(Registry& registry) {
-    registry.add("deploy", "Deploy the application in a directory and print its URL", run_deploy)
-        .usage("[options] [<directory>]")
-        .arguments(0, 1, "at most one argument: <directory>")
-        .help(
-            "Deploys a directory that contains a Dockerfile, a compose file or a static site. For "
-            "source code,\n"
-            "it first writes a starter Dockerfile.\n"
-            "The first run writes a job file. Later runs keep it up to date and add their flags to "
-            "it,\n"
-            "until you edit it. Each run builds or packs an image, uploads the missing layers and "
-            "waits\n"
-            "until the new version is healthy. Progress goes to standard error, and the URL "
-            "to\nstandard output.\n\n"
-            "You need a cluster; `install` creates one on this machine. A host name works once it "
-            "resolves\n"
-            "to a node that publishes services. Add client { publish { http = \"0.0.0.0:80\" } } "
-            "to a\n"
-            ".hcl file in that node's /etc/nomad.d and restart its agent. Until then, the "
-            "instance's\n"
-            "address is printed.\n\n"
-            "The exit code is 0 on success, 1 on failure, and 2 if some instances could not be "
-            "placed."
-        )
-        .example("deploy -host www.example.org")
-        .example("deploy -schedule \"30 3 * * *\" -command \"python3 report.py\"")
-        .example("deploy -with postgres -release \"npm run migrate\"")
-        .example("deploy -preview")
-        .example("deploy -hook shop.git")
-        .list_flag(
-            "host",
-            "A host name for a generated job file. Defaults to NAME under the cluster's domain."
-        )
-        .text_flag("name", "The job name for a new job file. Defaults to the directory's name.")
-        .integer_flag(
-            "port",
-            "The application's port for a generated job file, instead of EXPOSE or $PORT; 0 means "
-            "no "
-            "port."
-        )
-        .text_flag("health", "The health check path for a generated job file.", "/")
-        .text_flag("schedule", "The cron schedule for a generated job file, in UTC.")
-        .text_flag("command", "The command for a generated job file.")
-        .text_flag(
-            "release", "The command to run once before each new version, for a generated job file."
-        )
-        .list_flag("with", "A database for a generated job file: postgres or redis.")
-        .list_flag(
-            "volume", "A directory whose data outlives each version, for a generated job file."
-        )
-        .text_flag(
-            "static", "The subdirectory to serve without building it, for a generated job file."
-        )
-        .text_flag("dockerfile", "The Dockerfile's path, relative to the directory.")
-        .list_flag(
-            "build-arg",
-            "A build argument, as NAME=VALUE or as the NAME of an environment variable."
-        )
-        .list_flag(
-            "build-secret", "A secret for RUN --mount, as id=NAME,src=FILE or id=NAME,env=VARIABLE."
-        )
-        .bool_flag("replace", "Replace a job of the same name that another project deployed.")
-        .text_flag("file", "The job file. Defaults to the directory's only *.nomad.hcl.")
-        .bool_flag("compose", "Use the compose file even if there is also a Dockerfile.")
-        .list_flag(
-            "f", "A compose file, for a generated job file. Later files override earlier ones."
-        )
-        .list_flag("profile", "A profile of the compose project, for a generated job file.")
-        .list_flag(
-            "env-file", "A file of variables to use instead of .env, for a generated job file."
-        )
-        .bool_flag("spread", "Let each compose service run on any node, for a generated job file.")
-        .flag(
-            {.name = "preview",
-             .kind = FlagKind::Text,
-             .help =
-                 "Deploy a separate, temporary job, named after the git branch or -preview=NAME.",
-             .value_optional = true}
-        )
-        .duration_flag("ttl", "How long a preview runs; 0 stops it now.", "72h")
-        .bool_flag("no-build", "Reuse the image that is currently running.")
-        .text_flag("image", "Use this image, from any registry.")
-        .text_flag(
-            "local-image", "Upload this image from the local engine instead of building one."
-        )
-        .bool_flag("output", "Print the job file without deploying.")
-        .bool_flag("detach", "Do not wait for the job to become healthy.")
-        .text_flag("hook", "Install a hook in this bare git repository that deploys every push.");
+Result<int> deploy_directory(Context& context, Api& api, const std::string& directory) {
+    return Deploy(context, api, directory).run();
 }
 
 }  // namespace nl::cli

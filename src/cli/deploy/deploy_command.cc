@@ -1,0 +1,154 @@
+// The flags of `deploy`, and the combinations of them that are rejected.
+
+#include "cli/deploy/deploy.h"
+#include "cli/deploy/file_flags.h"
+#include "cli/deploy/hook.h"
+
+#include <filesystem>
+
+namespace nl::cli {
+namespace {
+
+Result<int> run_deploy(Context& context) {
+    if (context.flags().given("hook")) {
+        for (const std::string& flag : given_file_flags(context)) {
+            if (flag != "name") {
+                return failure(
+                    "-{} cannot be used with -hook; generate the job file with nomad-lite deploy "
+                    "and commit it",
+                    flag
+                );
+            }
+        }
+        for (const char* flag :
+             {"dockerfile",
+              "build-arg",
+              "build-secret",
+              "replace",
+              "f",
+              "profile",
+              "env-file",
+              "local-image"}) {
+            if (context.flags().given(flag)) {
+                return failure(
+                    "-{} cannot be used with -hook; add it to the deploy function in the hook", flag
+                );
+            }
+        }
+        NL_TRY_VOID(write_hook(context, context.text("hook")));
+        return 0;
+    }
+    if (context.flags().given("ttl") && !context.flags().given("preview")) {
+        return context.usage_error("-ttl requires -preview; for other jobs, set ttl in the job file"
+        );
+    }
+    if (context.on("no-build") && context.flags().given("image")) {
+        return context.usage_error("-no-build and -image cannot be used together");
+    }
+    if (context.flags().given("local-image") &&
+        (context.on("no-build") || context.flags().given("image"))) {
+        return context.usage_error("-local-image cannot be used with -no-build or -image");
+    }
+    const std::string named = context.arguments().empty() ? "." : context.argument(0);
+    std::error_code error;
+    const std::filesystem::path directory = std::filesystem::canonical(named, error);
+    if (error || !std::filesystem::is_directory(directory, error)) {
+        return failure("{} is not a directory; use -file to specify a job file", named);
+    }
+    NL_TRY(const auto api, context.api());
+    return deploy_directory(context, *api, directory.string());
+}
+
+}  // namespace
+
+void add_deploy_commands(Registry& registry) {
+    registry.add("deploy", "Deploy the application in a directory and print its URL", run_deploy)
+        .usage("[options] [<directory>]")
+        .arguments(0, 1, "at most one argument: <directory>")
+        .help(
+            "Deploys a directory that contains a Dockerfile, a compose file or a static site. For "
+            "source code,\n"
+            "it first writes a starter Dockerfile.\n"
+            "The first run writes a job file. Later runs keep it up to date and add their flags to "
+            "it,\n"
+            "until you edit it. Each run builds or packs an image, uploads the missing layers and "
+            "waits\n"
+            "until the new version is healthy. Progress goes to standard error, and the URL "
+            "to\nstandard output.\n\n"
+            "You need a cluster; `install` creates one on this machine. A host name works once it "
+            "resolves\n"
+            "to a node that publishes services. Add client { publish { http = \"0.0.0.0:80\" } } "
+            "to a\n"
+            ".hcl file in that node's /etc/nomad.d and restart its agent. Until then, the "
+            "instance's\n"
+            "address is printed.\n\n"
+            "The exit code is 0 on success, 1 on failure, and 2 if some instances could not be "
+            "placed."
+        )
+        .example("deploy -host www.example.org")
+        .example("deploy -schedule \"30 3 * * *\" -command \"python3 report.py\"")
+        .example("deploy -with postgres -release \"npm run migrate\"")
+        .example("deploy -preview")
+        .example("deploy -hook shop.git")
+        .list_flag(
+            "host",
+            "A host name for a generated job file. Defaults to NAME under the cluster's domain."
+        )
+        .text_flag("name", "The job name for a new job file. Defaults to the directory's name.")
+        .integer_flag(
+            "port",
+            "The application's port for a generated job file, instead of EXPOSE or $PORT; 0 means "
+            "no "
+            "port."
+        )
+        .text_flag("health", "The health check path for a generated job file.", "/")
+        .text_flag("schedule", "The cron schedule for a generated job file, in UTC.")
+        .text_flag("command", "The command for a generated job file.")
+        .text_flag(
+            "release", "The command to run once before each new version, for a generated job file."
+        )
+        .list_flag("with", "A database for a generated job file: postgres or redis.")
+        .list_flag(
+            "volume", "A directory whose data outlives each version, for a generated job file."
+        )
+        .text_flag(
+            "static", "The subdirectory to serve without building it, for a generated job file."
+        )
+        .text_flag("dockerfile", "The Dockerfile's path, relative to the directory.")
+        .list_flag(
+            "build-arg",
+            "A build argument, as NAME=VALUE or as the NAME of an environment variable."
+        )
+        .list_flag(
+            "build-secret", "A secret for RUN --mount, as id=NAME,src=FILE or id=NAME,env=VARIABLE."
+        )
+        .bool_flag("replace", "Replace a job of the same name that another project deployed.")
+        .text_flag("file", "The job file. Defaults to the directory's only *.nomad.hcl.")
+        .bool_flag("compose", "Use the compose file even if there is also a Dockerfile.")
+        .list_flag(
+            "f", "A compose file, for a generated job file. Later files override earlier ones."
+        )
+        .list_flag("profile", "A profile of the compose project, for a generated job file.")
+        .list_flag(
+            "env-file", "A file of variables to use instead of .env, for a generated job file."
+        )
+        .bool_flag("spread", "Let each compose service run on any node, for a generated job file.")
+        .flag(
+            {.name = "preview",
+             .kind = FlagKind::Text,
+             .help =
+                 "Deploy a separate, temporary job, named after the git branch or -preview=NAME.",
+             .value_optional = true}
+        )
+        .duration_flag("ttl", "How long a preview runs; 0 stops it now.", "72h")
+        .bool_flag("no-build", "Reuse the image that is currently running.")
+        .text_flag("image", "Use this image, from any registry.")
+        .text_flag(
+            "local-image", "Upload this image from the local engine instead of building one."
+        )
+        .bool_flag("output", "Print the job file without deploying.")
+        .bool_flag("detach", "Do not wait for the job to become healthy.")
+        .text_flag("hook", "Install a hook in this bare git repository that deploys every push.");
+}
+
+}  // namespace nl::cli
