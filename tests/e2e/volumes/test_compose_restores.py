@@ -107,7 +107,8 @@ def replace_machine(shop, server, host, command):
         return new, new.install(*words).nomad(*words)
     host.halt()
     until("the node to be down", lambda: server.ready_nodes() == [server.name])
-    return server, server.nomad(*command.split(), server.name, host.name if command.startswith("node") else VOLUME)
+    names = [host.name] if command.startswith("node") else [one["Name"] for one in server.get("/v1/volumes?type=host")]
+    return server, "".join(server.nomad(*command.split(), server.name, name) for name in names)
 
 
 @long_test
@@ -123,7 +124,8 @@ def test_every_restore_gives_what_the_database_held_at_its_time(seed):
     with Shop(LAYOUTS[layout], ROLES[role], SETTINGS[settings], keys) as shop:
         server, host = on_second_machine(shop) if command.endswith("-to") else [DatabaseMachine(shop).install_server().deploy().archive()] * 2
         RandomHistory(rng, server, host).run(int(os.environ.get("NL_RESTORE_STEPS", "20")))
-        if command == "install -restore":
+        # A file that is mounted writable is a second volume, which only the cluster's backup has.
+        if command == "install -restore" or settings == "config_file":
             server.nomad("cluster", "backup")
         if is_tight:
             # 30 MB of WAL become 320 MB of pages.
@@ -205,7 +207,9 @@ def test_an_unchecked_restore_succeeds_only_if_its_job_starts(can_start):
 def test_a_backup_that_a_restore_would_refuse_fails_and_the_advice_ends_that():
     with Shop(*ORDINARY) as shop:
         machine = DatabaseMachine(shop).install_server().deploy()
-        machine.leave_free(70)
+        # A consistent copy would need twice the volume's size.
+        machine.sql("create table wide with (fillfactor = 10) as select repeat('x', 700) from generate_series(1, 15000)", "checkpoint")
+        machine.leave_free(250)
         with repeating(lambda: machine.sql("insert into orders default values")):
             assert "a restore would refuse this backup" in machine.nomad("cluster", "backup", code=1)
             assert not machine.status()["RestorableTime"] and not machine.status()["Archives"]
