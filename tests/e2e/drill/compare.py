@@ -59,7 +59,7 @@ def main():
     for run in runs.values():
         run.wait()
     for record in runs:
-        if not record.exists():
+        if not (record.exists() and json.loads(record.read_text())["steps"]):
             sys.exit(f"The {record.stem} program took no step; see {record.with_suffix('.log')}.")
     old, new = (json.loads(record.read_text()) for record in runs)
     lines = list(report(old["steps"], new["steps"]))

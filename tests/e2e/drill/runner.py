@@ -54,7 +54,9 @@ class Drill(Judge):
         for are_callers in (False, True):
             with concurrent.futures.ThreadPoolExecutor() as pool:
                 list(pool.map(lambda one: one.set_up(), [one for one in workloads if bool(one.calls) == are_callers]))
-        self.must("cluster", "backup")
+        for workload in workloads:
+            if workload.first_backup:
+                self.must(*workload.first_backup)
         for machine in self.members:
             self.visit(machine)
         self.settle(time.time())

@@ -86,14 +86,15 @@ def test_the_drill(seed, tmp_path):
         drill = Drill(seed, room, webhook, store, KINDS, INTERRUPTIONS)
         for site in drill.sites():
             stack.enter_context(site.client)
+        is_complete = False
         try:
             drill.set_up()
             is_complete = take_steps(drill, names)
         finally:
+            Path(os.environ.get("NL_DRILL_RECORD", tmp_path / "record.json")).write_text(json.dumps({"steps": drill.records, "is_complete": is_complete}))
             for log in [*Path(room.folder).glob("m*.log"), *Path(room.folder).glob("m*/*.log")]:
                 shutil.copy(log, tmp_path / "-".join(log.relative_to(room.folder).parts))
             drill.note(f"the logs are in {tmp_path}")
-        Path(os.environ.get("NL_DRILL_RECORD", tmp_path / "record.json")).write_text(json.dumps({"steps": drill.records, "is_complete": is_complete}))
         if found := "".join(f"{one['name']}: {rule}: {details}\n" for one in drill.records for rule, details in one["violations"].items()):
             taken = " ".join(one["name"] for one in drill.records)
             settings = {"SEEDS": seed, "WORKLOADS": " ".join(drill.workloads), "INTERRUPTIONS": INTERRUPTIONS, "STEPS": taken}

@@ -22,6 +22,8 @@ class Workload:
     tasks = {"web": "web is starting"}
     # The job, the volume and the superuser of its PostgreSQL.
     database = volume = role = None
+    # The command that backs up all its volumes.
+    first_backup = ()
     # The name of a workload that it calls.
     calls = None
     # A port on the machine of that task.
@@ -77,6 +79,7 @@ class Shop(Workload):
 
     name, memory_mb, can_scale, has_canaries = "shop", 0, True, True
     database, volume, role = "shop-postgres", "shop-postgres_data", "app"
+    first_backup = ("volume", "backup", volume)
 
     def images(self):
         return [official_images.postgres(), official_images.busybox("shop:broken")]
@@ -98,6 +101,7 @@ class Cafe(Workload):
 
     name, memory_mb, can_scale = "cafe", 288, True
     database, volume, role = "cafe", "cafe_data", "barista"
+    first_backup = ("cluster", "backup")
     tasks = {"web": "web is starting", "worker": "worker is starting", "redis": "Ready to accept", "nginx": "/cgi-bin/orders"}
     fixed_port, fixed_port_task = 8088, "nginx"
 
