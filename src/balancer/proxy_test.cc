@@ -48,7 +48,7 @@ sockaddr_in loopback(int port) {
 class Wire {
 public:
     explicit Wire(int fd) : fd_(fd) {
-        const timeval timeout{.tv_sec = 10, .tv_usec = 0};
+        const timeval timeout{.tv_sec = 20, .tv_usec = 0};
         ::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
     }
     static Wire to(int port) {
@@ -379,6 +379,7 @@ TEST_F(ProxyTest, RepeatsAGetButNoPostThatASilentInstanceMayHaveReceived) {
         received.get_future().wait();
         dead.set_silent(true);
         publish({dead.port(), live.port()});
+        EXPECT_TRUE(!is_post || stays_quiet(client, seconds(6))) << "a POST outlasts a short fault";
         EXPECT_THAT(client.read_message(), StartsWith(is_post ? "HTTP/1.1 502 " : "HTTP/1.1 200 "));
         EXPECT_EQ(live.connections, is_post ? 0 : 1);
     }

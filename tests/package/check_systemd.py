@@ -187,7 +187,8 @@ def make_root(package):
     following = block_of("installing.md", "nomad-lite node status").replace(" -f ", " -n 3 --no-pager ")
     assert "--no-pager" in following
     check.write_text(CHECK % {"following": following, "install": block_of("installing.md", "sudo ./nomad-lite install")})
-    (tree / "root/readme").write_text(README % {"readme": commands("README.md", "sudo build/release", "nomad-lite deploy")})
+    install = re.search(r"sudo build/release.*", (ROOT / "README.md").read_text())[0]
+    (tree / "root/readme").write_text(README % {"readme": install + "\n" + commands("README.md", "nomad-lite job submit", "nomad-lite deploy")})
     check.chmod(0o755)
     (tree / "etc/systemd/system/check.service").write_text(UNIT)
     run("systemctl", "enable", "check.service", root=tree)

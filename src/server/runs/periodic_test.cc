@@ -337,6 +337,8 @@ TEST(Dispatch, NoChildIsStrandedWhenASiblingTheParentOrTheLimitGoes) {
         dispatch(cluster, "work", n);
     }
     remove("work/dispatch-1", true);
+    EXPECT_EQ(running_children(cluster, "work"), Names{}) << "its task still runs";
+    finish(cluster, "work/dispatch-1");
     EXPECT_EQ(running_children(cluster, "work"), (Names{"2"}));
     remove("work", true);
     finish(cluster, "work/dispatch-2");

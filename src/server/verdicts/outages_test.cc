@@ -71,11 +71,13 @@ protected:
         job.task_groups[0].networks.emplace_back().mode = "bridge";
         world_.add_job(job);
     }
-    void stop(const Uuid& alloc) {
+    void stop(const Uuid& alloc, bool has_failed = false) {
         model::AllocStatus status;
         status.alloc_id = alloc;
-        status.client_status = model::AllocClientStatus::Lost;
+        status.client_status =
+            has_failed ? model::AllocClientStatus::Failed : model::AllocClientStatus::Lost;
         status.task_states["server"] = {.state = "dead", .started_at = world_.time};
+        status.task_states["server"].failed = has_failed;
         status.modify_time = world_.time.unix_ns;
         world_.apply(state::commands::AllocClientUpdate{{status}, {}});
     }
@@ -128,7 +130,7 @@ TEST_F(Outages, AServiceWithoutAnInstanceIsReportedOnceAndThenResolved) {
 
 TEST_F(Outages, AServiceWithoutAnInstanceRanksFirst) {
     add_web();
-    world_.report(run_web(""), model::AllocClientStatus::Failed, true);
+    stop(run_web(""), true);
     EXPECT_EQ(verdict().word, "failing");
     EXPECT_EQ(verdict().rank, 0);
 }
