@@ -15,12 +15,13 @@ Result<void> plan_volume(const std::string& job, const AnonymousVolumeFacts& vol
             "neither the service {0} nor its image declares a volume at {1} any more, but the "
             "volume {2} {3}. To keep them there, add \"{1}\" to the service's volumes. If the new "
             "image keeps its data elsewhere, export the data first. To delete the files, run "
-            "nomad-lite job stop {4} and nomad-lite volume delete -type host {2}, and deploy again",
+            "nomad-lite job stop {4} and nomad-lite volume delete -type host {5}, and deploy again",
             volume.task,
             volume.path,
             volume.name,
             volume.has_files.has_value() ? "has files" : "may have files",
-            job
+            job,
+            volume.id.empty() ? "VOLUME_ID" : volume.id
         );
     }
     if (volume.state == State::New) {

@@ -48,6 +48,8 @@ struct AnonymousVolumeFacts {
     bool has_new_image{};
     /// Known only for a volume that is no longer declared, and whose node has answered.
     std::optional<bool> has_files{};
+    /// Known only for a volume that is no longer declared, if the token can list volumes.
+    std::string id{};
 };
 
 struct Facts {

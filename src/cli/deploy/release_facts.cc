@@ -189,6 +189,8 @@ Result<std::vector<release::AnonymousVolumeFacts>> describe_anonymous_volumes(
                    std::ranges::count(out, old.name, &Volume::name) == 0) {
             old.state = Volume::State::NoLongerDeclared;
             NL_TRY(old.has_files, volume_has_files(api, candidate.job["ID"].text(), old.name));
+            NL_TRY(const Value all, api.find_if_allowed({"volumes"}, {{"type", "host"}}));
+            old.id = find_by_name(all, old.name)["ID"].text();
             out.push_back(std::move(old));
         }
     }
