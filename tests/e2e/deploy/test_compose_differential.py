@@ -25,15 +25,17 @@ PROBES = {
 
 
 @pytest.fixture
-def world(seed):
+def world(seed, tmp_path):
     compose_program()
     rng, is_drawn = random.Random(f"machines {seed}"), "NL_COMPOSE_SEEDS" in os.environ
     names = "ab" if is_drawn and rng.random() < 0.4 else "a"
     with docker_site(names, allows_volumes=True, containerd_store=is_drawn and rng.random() < 0.4) as (site, hosts):
-        for host in hosts:
-            for number in "12":
-                host.make_image(f"local/app:{number}", f"app {number}")
-            host.make_image("local/db:1", "db", "VOLUME /cache")
+        for number in "12":
+            hosts[0].make_image(f"local/app:{number}", f"app {number}")
+        hosts[0].make_image("local/db:1", "db", "VOLUME /cache")
+        for other in hosts[1:]:
+            hosts[0].docker("save", "-o", tmp_path / "images.tar", "local/app:1", "local/app:2", "local/db:1")
+            other.docker("load", "-i", tmp_path / "images.tar")
         yield site, hosts
 
 
