@@ -47,6 +47,7 @@ Result<std::string> Sandboxes::ensure_image() {
     const std::string_view program = shim_program();
     const std::string tag = fmt::format("{:08x}", crc32c(program));
     const std::string image = fmt::format("{}:{}", kPauseRepository, tag);
+    const std::scoped_lock lock(import_mutex_);
     if (engine_.call("GET", "/images/" + image + "/json", {}, policy_.call_timeout, &stop_)) {
         return image;
     }

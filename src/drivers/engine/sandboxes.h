@@ -7,6 +7,7 @@
 #include "drivers/engine/containers.h"
 #include "drivers/engine/images.h"
 
+#include <mutex>
 #include <string>
 
 namespace nl::drivers {
@@ -47,6 +48,8 @@ private:
     Containers& containers_;
     std::string directory_;
     const EngineCancel& stop_;
+    /// The containerd image store fails one of two concurrent imports under the same name.
+    std::mutex import_mutex_;
 };
 
 }  // namespace nl::drivers
