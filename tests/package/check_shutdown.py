@@ -3,10 +3,14 @@
 
 usage: sudo check_shutdown.py STATIC_PROGRAM [ROUNDS]
 """
+import contextlib
+import os
+import select
 import shutil
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import container
@@ -14,7 +18,6 @@ from check_package import run
 from check_systemd import UNIT, make_bootable
 
 SECONDS_MAX = 5
-# Both tasks exit when they get SIGTERM, so the time from the command is an upper bound for that from the last task.
 CHECK = r"""#!/bin/bash
 set -eu
 trap 'echo machine-ended 2' ERR
@@ -29,12 +32,28 @@ systemctl --no-block poweroff
 """
 
 
+def end_of_tasks():
+    """Waits for the processes of the container's tasks, and returns the time."""
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if "nomad-lite-container." in (process / "cgroup").read_text() and b"NOMAD_TASK_NAME=" in (process / "environ").read_bytes():
+                with open(os.pidfd_open(int(process.name)), "rb", buffering=0) as task:
+                    select.select([task], [], [])
+    return time.monotonic()
+
+
 def seconds_to_shut_down(tree):
-    lines = []
-    container.boot(tree, "/sbin/init", "--show-status=false", on_line=lambda line: lines.append((line, time.monotonic())))
-    started = [at for line, at in lines if line.startswith("shutting-down")]
-    assert started, "".join(line for line, _ in lines)
-    return lines[-1][1] - started[0]
+    lines, ends = [], []
+    with ThreadPoolExecutor(1) as pool:
+        def on_line(line):
+            lines.append((line, time.monotonic()))
+            if line.startswith("shutting-down"):
+                ends.append((time.monotonic(), pool.submit(end_of_tasks)))
+        container.boot(tree, "/sbin/init", "--show-status=false", on_line=on_line)
+    assert ends, "".join(line for line, _ in lines)
+    started, last_task = ends[0][0], ends[0][1].result()
+    print(f"The tasks ended after {last_task - started:.1f} s, and the machine after {lines[-1][1] - started:.1f} s.", flush=True)
+    return lines[-1][1] - last_task
 
 
 def main():
