@@ -58,7 +58,7 @@ Result<Value::List> servers_by_leader(Api& api) {
             format_servers(missing)
         );
     }
-    NL_TRY(auto reply, api.exchange("GET", {"operator", "autopilot", "health"}, {}, ""));
+    NL_TRY(auto reply, api.read("GET", {"operator", "autopilot", "health"}, {}, ""));
     if (reply.status == 403) {
         return failure("permission denied. Set NOMAD_TOKEN to a management token");
     }
