@@ -21,7 +21,9 @@ constexpr Duration kRetryPauseMax = seconds(1);
 bool is_server_failure(const HttpReply& reply) {
     // As in Nomad, these errors of the request itself also have status 500.
     constexpr std::array kPermanent{"UUID", "No path to region", "no such file or directory"};
-    return (reply.status == 429 || (reply.status >= 500 && reply.status != 501)) &&
+    // The health report of an unhealthy cluster has status 429 too, but it is an answer.
+    const bool is_rate_limited = reply.status == 429 && !reply.body.starts_with('{');
+    return (is_rate_limited || (reply.status >= 500 && reply.status != 501)) &&
            std::ranges::none_of(kPermanent, [&](const char* text) { return reply.body.contains(text); });
 }
 
