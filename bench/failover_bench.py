@@ -75,7 +75,7 @@ class Machines:
         config.write_text(f'name = "{name}"\ndata_dir = "{folder}/{name}"\nbind_addr = "{self.address(number)}"\ndisable_update_check = true\n'
                           f"server {{\n enabled = true\n bootstrap_expect = 3\n server_join {{\n retry_join = {peers}\n retry_interval = \"1s\"\n}}\n}}\n"
                           f'client {{\n enabled = true\n network_interface = "eth0"\n cgroup_parent = "nl{self.cluster.tag}-{number}.slice"\n {publish}\n}}\n')
-        common = Path(folder, "common.hcl")
+        common = Path(folder, f"{name}-client.hcl")
         common.write_text(NO_CLOUD + RAW_EXEC)
         agent = Process([f"--net=/run/netns/{self.namespace(number)}", self.program, "agent", f"-config={config}", f"-config={common}"],
                         folder, name, "nsenter")
