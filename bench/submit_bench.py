@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Measures `job submit`, and the same work with Slurm and GNU parallel. Needs root, and for the peers Debian's slurmctld, slurmd, slurm-client and parallel.
+"""Measures `job submit`, and the same work with Slurm, GNU parallel and HyperQueue. Needs root, and for the peers Debian's slurmctld, slurmd,
+slurm-client and parallel, and the Python package hyperqueue.
 
-usage: submit_bench.py PROGRAM [--systems raw_exec,exec,slurm,parallel] [--sizes 100,10000] [--rounds 20]
+usage: submit_bench.py PROGRAM [--systems raw_exec,exec,slurm,parallel,hyperqueue] [--sizes 100,10000] [--rounds 20] [--upload MB] [--disk]
 
 PROGRAM is the path of nomad-lite. `raw_exec` runs it without isolation, like the peers, and `exec` with its default driver. Each sample gets
 a new server and a new node with the same number of slots, in private namespaces and on tmpfs, and prints one JSON line. Every item is `true`.
@@ -10,13 +11,17 @@ Fields:
   single_ms                 the median time of `job submit -wait true` or `srun true`
   items_per_second          the size of the array, divided by the time until the command that submitted it returns
   server_cpu_ms_per_item    the server's CPU time during that command
+  cpu_ms_per_item           that of all processes, including the command and the items, but no kernel threads
+  written_mb                what those processes wrote to files, with --disk
   bytes_per_record          what the server's memory has grown by for each further item, once the arrays are garbage-collected. The
                             allocator's slack counts too, so it is an upper bound that needs thousands of items. It includes the input.
 """
 import argparse
+import contextlib
 import json
 import os
 import re
+import shlex
 import statistics
 import subprocess
 import sys
@@ -27,9 +32,19 @@ from pathlib import Path
 from queue_bench import SLOT_MB, Json, Nomad, Slurm, now, require
 
 ADDRESS = "http://127.0.0.1:5000"
-SYSTEMS = ("raw_exec", "exec", "slurm", "parallel")
+SYSTEMS = ("raw_exec", "exec", "slurm", "parallel", "hyperqueue")
 # jemalloc returns unused pages at once, so that resident memory shows what is in use.
 EAGER_ALLOCATOR = "dirty_decay_ms:0,muzzy_decay_ms:0"
+HYPERQUEUE = """
+import sys
+from hyperqueue import Job, LocalCluster
+from hyperqueue.cluster import WorkerConfig
+with LocalCluster(worker_config=WorkerConfig(cores=int(sys.argv[1]))) as cluster:
+    job, client = Job(), cluster.client()
+    for number in range(int(sys.argv[2])):
+        job.program(["/bin/true", str(number)])
+    client.wait_for_jobs([client.submit(job)])
+"""
 
 
 def timed(*command: str) -> float:
@@ -38,6 +53,22 @@ def timed(*command: str) -> float:
     if done.returncode != 0:
         raise SystemExit(f"submit_bench: {' '.join(command[:8])} exited with {done.returncode}: {done.stderr[-2000:]}")
     return now() - began
+
+
+def usage() -> tuple[float, int]:
+    """Returns the CPU seconds and the written bytes of this PID namespace. A process inherits those of the children that it has waited for."""
+    ticks = written = 0
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            ticks += sum(map(int, (process / "stat").read_text().rsplit(")", 1)[1].split()[11:15]))
+            written += int((process / "io").read_text().split("write_bytes:")[1].split()[0])
+    return ticks / os.sysconf("SC_CLK_TCK"), written
+
+
+def array_cost(size: int, *command: str) -> Json:
+    before, seconds, after = usage(), timed(*command), usage()
+    cpu, written = after[0] - before[0], after[1] - before[1]
+    return {"items_per_second": round(size / seconds, 1), "cpu_ms_per_item": round(1000 * cpu / size, 2), "written_mb": round(written / 1e6)}
 
 
 def bytes_per_record(system: Nomad, array: list[str], size: int) -> int:
@@ -67,10 +98,12 @@ def measure(options: argparse.Namespace, folder: Path, name: str, size: int) -> 
     inputs = folder / "inputs"
     inputs.mkdir()
     for number in range(size):
-        (inputs / str(number)).touch()
+        (inputs / str(number)).write_bytes(os.urandom(int(options.upload * 1e6 / size)))
     os.chdir(inputs)
     if name == "parallel":
-        return {"items_per_second": round(size / timed("parallel", "--jobs", str(options.slots), "true", ":::", *os.listdir()), 1)}
+        return array_cost(size, "parallel", "--jobs", str(options.slots), "true", ":::", *os.listdir())
+    if name == "hyperqueue":
+        return array_cost(size, sys.executable, "-c", HYPERQUEUE, str(options.slots), str(size))
 
     # Both systems begin with a job that waits for this file.
     (folder / "go").touch()
@@ -86,14 +119,16 @@ def measure(options: argparse.Namespace, folder: Path, name: str, size: int) -> 
         system = Nomad(options.program, folder, "dispatch", options.slots)
         submit = [options.program, "job", "submit", "-address", ADDRESS, "-wait", "-driver", name, "-memory", str(SLOT_MB), "-disk", "110"]
         single = [*submit, "true"]
-        array = [*submit, "-each", "*", "true"]
+        # Before that flag existed, memory alone limited the items.
+        has_limit = "-max-parallel" in subprocess.getoutput(shlex.join([options.program, "job", "submit", "-help"]))
+        array = [*submit, *["-max-parallel", str(options.slots)] * has_limit, *["-upload", "."] * bool(options.upload), "-each", "*", "true"]
         if options.memory:
             return {"bytes_per_record": bytes_per_record(system, array, size)}
     timed(*single)
     system.server.rest()
     result = {"single_ms": round(1000 * statistics.median(timed(*single) for _ in range(options.rounds)), 1)}
     cpu = system.server.cpu()
-    result["items_per_second"] = round(size / timed(*array), 1)
+    result |= array_cost(size, *array)
     result["server_cpu_ms_per_item"] = round(1000 * (system.server.cpu() - cpu) / size, 2)
     return result
 
@@ -105,13 +140,18 @@ def main() -> int:
     parser.add_argument("--sizes", default="100,10000")
     parser.add_argument("--rounds", type=int, default=20)
     parser.add_argument("--slots", type=int, default=8)
+    parser.add_argument("--upload", type=float, default=0, metavar="MB", help="upload the inputs, which are random and have this size together")
+    parser.add_argument("--disk", action="store_true", help="use the temporary directory instead of tmpfs")
     parser.add_argument("--memory", action="store_true", help="measure only bytes_per_record, whose allocator setting costs time")
     parser.add_argument("--inside", nargs=3, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.inside:
         folder, name, size = options.inside
         subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-        subprocess.run(["mount", "-t", "tmpfs", "bench", folder], check=True)
+        if options.disk:
+            folder = tempfile.mkdtemp(dir=folder)
+        else:
+            subprocess.run(["mount", "-t", "tmpfs", "bench", folder], check=True)
         result = measure(options, Path(folder), name, int(size))
         print(json.dumps({"system": name, "items": int(size), **result, "load": round(os.getloadavg()[0], 1)}), flush=True)
         # The node removes the cgroups of the last tasks.
