@@ -17,6 +17,35 @@ bool leads_to_secrets(std::string_view path, const TaskPaths& paths) {
     return below("secrets") || below("./secrets") || below("/secrets") || below(paths.secrets_dir);
 }
 
+StringMap image_fetch_options(const TaskHookContext& c, const env::FetchArtifact& fetch) {
+    // Whatever the job says: it gets the images of its own namespace.
+    StringMap out{{"namespace", c.alloc.namespace_}};
+    const bool is_array = !c.group.each.is_null();
+    // The items of an array share one download.
+    if (is_array || fetch.options.contains("cache")) {
+        out["cache"] = "true";
+    }
+    const bool is_only_upload = c.alloc.job->meta.contains(model::kSubmittedMeta) &&
+                                c.task.artifacts.size() == 1 && c.group.tasks.size() == 1;
+    const bool is_sticky = c.group.ephemeral_disk &&
+                           (c.group.ephemeral_disk->sticky || c.group.ephemeral_disk->migrate);
+    if (!is_only_upload || is_sticky || !c.task.volume_mounts.empty()) {
+        return out;
+    }
+    if (has_images(c.task.driver) && !fetch.chown) {
+        out["any_user"] = "true";
+    }
+    if (is_array) {
+        out["discard"] = "true";
+        // A container engine may not see the agent's mounts.
+        const bool sees_mounts = c.task.driver == "exec" || c.task.driver == "raw_exec";
+        if (sees_mounts && fetch.destination == "local/" && fetch.source.contains("@sha256:")) {
+            out["overlay"] = "true";
+        }
+    }
+    return out;
+}
+
 class ArtifactsHook final : public TaskHook {
 public:
     std::string_view name() const override { return "artifacts"; }
@@ -37,9 +66,6 @@ private:
             fetch.destination = c.env.expand(
                 artifact.relative_dest.empty() ? std::string("local/") : artifact.relative_dest
             );
-            if (only_secrets && !leads_to_secrets(fetch.destination, c.paths)) {
-                continue;
-            }
             fetch.mode = artifact.getter_mode.empty() ? "any" : artifact.getter_mode;
             for (const auto& [key, value] : artifact.getter_options) {
                 fetch.options[key] = c.env.expand(value);
@@ -50,21 +76,15 @@ private:
             fetch.insecure = artifact.getter_insecure;
             fetch.chown = artifact.chown;
             fetch.user = c.task.user;
-            if (fetch.source.starts_with("image::")) {
-                // Whatever the job says: it gets the images of its own namespace.
-                fetch.options["namespace"] = c.alloc.namespace_;
-                // The items of an array share one download.
-                if (!c.group.each.is_null()) {
-                    fetch.options["cache"] = "true";
-                }
-                const bool is_only_upload = c.alloc.job->meta.contains(model::kSubmittedMeta) &&
-                                            c.task.artifacts.size() == 1 && c.group.tasks.size() == 1;
-                const bool is_sticky = c.group.ephemeral_disk &&
-                                       (c.group.ephemeral_disk->sticky || c.group.ephemeral_disk->migrate);
-                fetch.options.erase("discard");
-                if (is_only_upload && !is_sticky && !c.group.each.is_null()) {
-                    fetch.options["discard"] = "true";
-                }
+            const bool is_image = fetch.source.starts_with("image::");
+            if (is_image) {
+                fetch.options = image_fetch_options(c, fetch);
+            }
+            if (only_secrets && is_image && fetch.options.contains("overlay")) {
+                // A reboot takes the mounts along with the secrets.
+                fetch.options["remount"] = "true";
+            } else if (only_secrets && !leads_to_secrets(fetch.destination, c.paths)) {
+                continue;
             }
             point_to_outputs(fetch, c.alloc);
             work.emplace_back(std::move(fetch));

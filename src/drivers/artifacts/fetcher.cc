@@ -9,6 +9,7 @@
 #include "drivers/artifacts/object_store.h"
 #include "drivers/artifacts/source.h"
 #include "drivers/files/task_paths.h"
+#include "drivers/files/upload_overlay.h"
 #include "drivers/files/uploaded_files.h"
 #include "io/clock.h"
 #include "io/unique_fd.h"
@@ -108,10 +109,7 @@ public:
         }
         NL_TRY(const Staging staging, Staging::make(directory_));
         folder_ = staging.path();
-        NL_TRY_VOID(is_output ? fetch_outputs() : is_image ? fetch_image() : fetch());
-        if (is_image && work_.options.contains("discard")) {
-            NL_TRY_VOID(record_uploaded_files(alloc_dir, directory_ + "/local"));
-        }
+        NL_TRY_VOID(is_output ? fetch_outputs() : is_image ? fetch_image(alloc_dir) : fetch());
         return work_.chown ? give_destination() : Result<void>{};
     }
 
@@ -125,12 +123,51 @@ private:
         return place_tree(tree);
     }
 
-    Result<void> fetch_image() {
+    /// The artifacts hook sets the options that are read here.
+    Result<void> fetch_image(const std::string& alloc_dir) {
+        const std::string local = directory_ + "/local";
+        const bool had_overlay = uses_upload_overlay(alloc_dir);
+        if (work_.options.contains("remount") && !had_overlay) {
+            return {};
+        }
+        if (work_.options.contains("overlay")) {
+            const SharedUpload upload{
+                .alloc_dir = alloc_dir,
+                .directory = local,
+                .key = fmt::format(
+                    "{} {} {} {}", work_.options.at("namespace"), work_.source, extract_.uid, extract_.gid
+                ),
+                .unpack =
+                    [this](const std::string& tree) {
+                        // The tree takes the place of the cached layers.
+                        env::FetchArtifact uncached = work_;
+                        uncached.options.erase("cache");
+                        return unpack_image(uncached, {tree, ""});
+                    },
+                .stop = stop_
+            };
+            NL_TRY(const bool is_mounted, mount_upload(upload));
+            if (is_mounted) {
+                return {};
+            }
+            if (had_overlay) {
+                // A copy would overwrite what the task has written.
+                return fail(ErrorCode::Unavailable, "the upload cannot be mounted again");
+            }
+        }
+        NL_TRY_VOID(unpack_image(work_, where_));
+        if (work_.options.contains("any_user")) {
+            make_directories_writable(local);
+        }
+        return work_.options.contains("discard") ? record_uploaded_files(alloc_dir, local) : Result<void>();
+    }
+
+    Result<void> unpack_image(const env::FetchArtifact& work, const TaskPath& to) {
         if (!options_.fetch_image) {
             return fail(ErrorCode::Unimplemented, "this node does not support downloading images");
         }
-        return options_.fetch_image(work_, folder_, stop_, [this](const std::string& layer) {
-            return extract_archive(layer, "tar.gz", where_.base, where_.relative, "", extract_);
+        return options_.fetch_image(work, folder_, stop_, [&](const std::string& layer) {
+            return extract_archive(layer, "tar.gz", to.base, to.relative, "", extract_);
         });
     }
 

@@ -104,6 +104,7 @@ Result<std::unique_ptr<DiskTaskFiles>> DiskTaskFiles::open(Options options, OnDo
     out->slow_.start();
     // Tasks that run on from an earlier run of the agent find this one's API.
     out->loop_.must_post([raw = out.get()] { raw->place_apis(); });
+    out->slow_.must_post([raw = out.get()] { raw->expire_uploads(); });
     return out;
 }
 

@@ -124,6 +124,7 @@ private:
     /// The slow loop's: directories whose allocation is forgotten.
     void remove_some();
     void remove_when_quiet();
+    void expire_uploads();
 
     std::string secrets_of(const Uuid& alloc, const std::string& task) const {
         return secrets_memory_of(alloc_dir(alloc), task);

@@ -2,6 +2,7 @@
 // quiet moment. And how large they are until then. On the slow loop.
 #include "drivers/files/directory_entries.h"
 #include "drivers/files/task_files.h"
+#include "drivers/files/upload_overlay.h"
 #include "drivers/files/uploaded_files.h"
 #include "io/clock.h"
 #include "io/files.h"
@@ -32,6 +33,7 @@ constexpr std::string_view kGrave = ".removed-";
 constexpr int kRemoveAtOnce = 64;
 constexpr Duration kRemoveAfter = milliseconds(200);
 constexpr Duration kLookForQuiet = milliseconds(50);
+constexpr Duration kUploadExpiryInterval = seconds(15);
 
 std::int64_t measure(
     int directory, dev_t device, std::size_t depth, std::size_t& entries, std::set<ino_t>& skipped
@@ -82,10 +84,23 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MeasureAlloc& work) {
     if (fstatat(fd.get(), "alloc/logs", &logs, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(logs.st_mode)) {
         skipped.insert(logs.st_ino);
     }
-    return std::to_string(measure(fd.get(), at.st_dev, 0, entries, skipped));
+    std::int64_t bytes = measure(fd.get(), at.st_dev, 0, entries, skipped);
+    if (const io::UniqueFd overlay = open_upload_overlay(alloc_dir(work.alloc));
+        overlay && fstat(overlay.get(), &at) == 0) {
+        bytes += measure(overlay.get(), at.st_dev, 1, entries, skipped);
+    }
+    return std::to_string(bytes);
+}
+
+void DiskTaskFiles::expire_uploads() {
+    delete_unused_uploads(options_.root);
+    slow_.run_at(io::now() + kUploadExpiryInterval, [this] { expire_uploads(); });
 }
 
 void DiskTaskFiles::release(const Uuid& alloc) {
+    if (io::UniqueFd overlay = unmount_upload(alloc_dir(alloc))) {
+        slow_.must_post([last = std::make_shared<io::UniqueFd>(std::move(overlay))] {});
+    }
     std::set<std::string> secrets;
     bool mounted = false;
     {

@@ -30,6 +30,18 @@ std::string uploaded_file_version(const struct stat& file) {
 
 }  // namespace
 
+void make_directories_writable(const std::string& directory) {
+    namespace fs = std::filesystem;
+    std::error_code error;
+    const fs::perms mode = fs::status(directory, error).permissions();
+    for (fs::recursive_directory_iterator at(directory, error); !error && at != fs::end(at);
+         at.increment(error)) {
+        if (fs::is_directory(at->symlink_status(error))) {
+            fs::permissions(at->path(), mode, fs::perm_options::add, error);
+        }
+    }
+}
+
 Result<void> record_uploaded_files(const std::string& alloc_dir, const std::string& directory) {
     std::string record;
     std::int64_t bytes = 0;

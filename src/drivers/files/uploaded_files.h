@@ -8,6 +8,9 @@
 
 namespace nl::drivers {
 
+/// Gives the directories below `directory` its own mode, for a container whose user is not known.
+/// Call it before the task starts.
+void make_directories_writable(const std::string& directory);
 /// Records the files in `directory`, which is below `alloc_dir`. Call it before the task starts.
 Result<void> record_uploaded_files(const std::string& alloc_dir, const std::string& directory);
 /// Deletes the recorded files that are unchanged. The others go with the allocation.
