@@ -15,6 +15,7 @@
 #include "crypto/hash.h"
 #include "model/runs/output.h"
 #include "model/runs/reused_outputs.h"
+#include "model/runs/submitted.h"
 #include "policy/variable_items.h"
 #include "state/commands/settings.h"
 #include "wire/value_json.h"
@@ -109,10 +110,7 @@ Outcome with_entries(
             if (entries.empty() && !found->away.empty()) {
                 return error_response(Error{
                     ErrorCode::Unavailable,
-                    fmt::format(
-                        "the job's outputs are on unreachable nodes: {}",
-                        fmt::join(found->away, ", ")
-                    )
+                    fmt::format("{}: {}", model::kOutputsUnreachable, fmt::join(found->away, ", "))
                 });
             }
             Entries reused = outputs_reused_by(requested.record, entries, c);

@@ -280,6 +280,9 @@ Result<int> run_cluster_job_submit(Context& context) {
     if (mode == "attach") {
         return wait_for_submitted_job(context, *api, submitted);
     }
+    NL_TRY_VOID_OR(
+        discard_lost_results(context, *api, submitted), "Error checking the earlier results"
+    );
     change_item_limits(submitted.job, *limits);
     submitted.job.as_map()->insert_or_assign("Stop", false);
     return register_submitted_job(context, *api, submitted, {{"Resume", true}});

@@ -7,6 +7,7 @@
 #include "drivers/outputs/output_files.h"
 #include "model/runs/omitted_links.h"
 #include "model/runs/output.h"
+#include "model/runs/submitted.h"
 
 #include <fmt/ranges.h>
 
@@ -40,22 +41,31 @@ ResultCollector::ResultCollector(const Context& context, Api& api, Doc job, std:
       api_(api),
       job_(job["ID"].text()),
       group_(job["TaskGroups"].at(0)),
-      directory_(std::move(directory)) {}
+      directory_(std::move(directory)),
+      record_(context.env(), job) {}
+
+ResultCollector::Attempt ResultCollector::attempt_of(Doc file) {
+    return {
+        parse_integer(file["Run"].text()).value_or(-1),
+        parse_integer(file["Copy"].text()).value_or(0)
+    };
+}
 
 Result<ResultCollector::Listing> ResultCollector::list() {
-    NL_TRY(const Value files, api_.get({"job", job_, "outputs"}, {{"all", "true"}}));
+    const auto files = api_.get({"job", job_, "outputs"}, {{"all", "true"}});
     Listing out;
-    for (const Value& entry : Doc(files).list()) {
+    if (!files) {
+        return files.error().message.contains(model::kOutputsUnreachable)
+                   ? Result<Listing>(out)
+                   : std::unexpected(files.error());
+    }
+    for (const Value& entry : Doc(*files).list()) {
         const Doc file(entry);
         if (!file["Succeeded"].flag()) {
             continue;
         }
         // An item that wrote no result still has a summary.
-        Value::List& results = out[Attempt(
-            parse_integer(file["Run"].text()).value_or(-1),
-            parse_integer(file["Copy"].text()).value_or(0)
-        )];
-        results.push_back(entry);
+        out[attempt_of(file)].push_back(entry);
     }
     return out;
 }
@@ -127,7 +137,9 @@ Result<void> ResultCollector::download(
 ) {
     NL_TRY_VOID(claim_paths(index, files));
     NL_TRY(StringMap checksums, keeps_existing ? read_checksums(files) : StringMap());
+    Value::List recorded;
     for (const Doc file : files) {
+        Value::Map& entry = *recorded.emplace_back(file.map()).as_map();
         if (file["Name"].text() == model::kOmittedLinks) {
             NL_TRY_VOID(note_omitted_links(file));
         }
@@ -139,9 +151,53 @@ Result<void> ResultCollector::download(
             NL_TRY_VOID(download_output(api_, job_, file, path));
             written_.insert(path);
         }
+        entry["SHA256"] = drivers::sha256_of_file(path).value_or("");
     }
+    record_.add(recorded);
     complete_.insert(index);
     return {};
+}
+
+void ResultCollector::find_local_copies(const Value::List& items, const Listing& stored) {
+    Listing known = stored;
+    for (const Value& files : record_.read()) {
+        if (const Attempt attempt = attempt_of(Doc(files).at(0)); !stored.contains(attempt)) {
+            known[attempt] = Doc(files).list();
+        }
+    }
+    std::vector<Attempt> candidates;
+    for (const Doc item : items) {
+        const Attempt attempt(item["JobVersion"].integer(), item["Index"].integer());
+        // A file's path depends on the names that the other items return, so all come first.
+        if (item["Outcome"].text() == "succeeded" && known.contains(attempt) &&
+            claim_paths(attempt.second, known[attempt]) && !stored.contains(attempt)) {
+            candidates.push_back(attempt);
+        }
+    }
+    for (const Attempt& attempt : candidates) {
+        const auto is_intact = [&](Doc file) {
+            return !is_result(file) ||
+                   drivers::sha256_of_file(path_of(attempt.second, result_name(file))) ==
+                       file["SHA256"].text();
+        };
+        if (std::ranges::all_of(known[attempt], is_intact)) {
+            complete_.insert(attempt.second);
+        }
+    }
+}
+
+Result<std::vector<Doc>> ResultCollector::find_lost(const Value::List& items) {
+    NL_TRY(const Listing stored, list());
+    find_local_copies(items, stored);
+    std::vector<Doc> out;
+    for (const Doc item : items) {
+        const Attempt attempt(item["JobVersion"].integer(), item["Index"].integer());
+        if (item["Outcome"].text() == "succeeded" && !stored.contains(attempt) &&
+            !complete_.contains(attempt.second)) {
+            out.push_back(item);
+        }
+    }
+    return out;
 }
 
 void ResultCollector::poll(std::int64_t version) {
@@ -165,9 +221,8 @@ std::vector<Doc> ResultCollector::download_remaining(const Value::List& items) {
     const auto listed = list();
     problem_ = listed ? "their node is unreachable, or has deleted them" : listed.error().message;
     const Listing listing = listed.value_or(Listing());
-    std::vector<std::pair<Doc, const Value::List*>> found;
+    find_local_copies(items, listing);
     std::vector<Doc> missing;
-    has_failed_download_ = !listed;
     for (const Doc item : items) {
         const std::int64_t index = item["Index"].integer();
         if (item["Outcome"].text() != "succeeded" || complete_.contains(index)) {
@@ -178,15 +233,8 @@ std::vector<Doc> ResultCollector::download_remaining(const Value::List& items) {
             missing.push_back(item);
             continue;
         }
-        // Knowing all names first lets a resumed job recognize the files that it already has.
-        static_cast<void>(claim_paths(index, files->second));
-        found.emplace_back(item, &files->second);
-    }
-    for (const auto& [item, files] : found) {
-        if (const auto done = download(item["Index"].integer(), *files, item["Reused"].flag());
-            !done) {
+        if (const auto done = download(index, files->second, item["Reused"].flag()); !done) {
             problem_ = done.error().message;
-            has_failed_download_ = true;
             missing.push_back(item);
         }
     }
@@ -231,22 +279,7 @@ void ResultCollector::warn_of_empty_items() const {
     ));
 }
 
-bool ResultCollector::finish(const Value::List& items) {
-    const auto has_succeeded = [](Doc item) { return item["Outcome"].text() == "succeeded"; };
-    if (group_["Output"].list().empty() || std::ranges::none_of(items, has_succeeded)) {
-        return true;
-    }
-    // The command that first ran an item has downloaded its results, or has reported them missing.
-    // So only a failure to download what is still stored counts against this one.
-    const auto is_reused = [this](Doc item) {
-        return item["Reused"].flag() && !has_failed_download_;
-    };
-    std::vector<Doc> missing = download_remaining(items);
-    for (int pass = 1; pass < kResultFinalPasses && !std::ranges::all_of(missing, is_reused);
-         ++pass) {
-        context_.env().sleep(kResultPollInterval);
-        missing = download_remaining(items);
-    }
+void ResultCollector::print_summary() const {
     if (!written_.empty()) {
         print_progress(
             context_,
@@ -278,18 +311,22 @@ bool ResultCollector::finish(const Value::List& items) {
         ));
     }
     warn_of_empty_items();
+}
+
+bool ResultCollector::finish(const Value::List& items) {
+    const auto has_succeeded = [](Doc item) { return item["Outcome"].text() == "succeeded"; };
+    if (group_["Output"].list().empty() || std::ranges::none_of(items, has_succeeded)) {
+        return true;
+    }
+    std::vector<Doc> missing = download_remaining(items);
+    for (int pass = 1; pass < kResultFinalPasses && !missing.empty(); ++pass) {
+        context_.env().sleep(kResultPollInterval);
+        missing = download_remaining(items);
+    }
+    print_summary();
     if (missing.empty()) {
         return !has_unmatched_pattern();
     }
-    if (std::ranges::all_of(missing, is_reused)) {
-        context_.ui().warn(fmt::format(
-            "{} items succeeded earlier, and their results cannot be downloaded again: {}.",
-            missing.size(),
-            problem_
-        ));
-        return true;
-    }
-    std::erase_if(missing, is_reused);
     std::string inputs;
     for (std::size_t i = 0; i < std::min(missing.size(), kMissingResultsShown); ++i) {
         inputs += (i == 0 ? "" : ", ") + missing[i]["Input"].text_or("the command");

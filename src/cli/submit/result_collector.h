@@ -4,6 +4,7 @@
 // the same path, the name of each file also contains its item's input.
 
 #include "cli/context.h"
+#include "cli/submit/download_record.h"
 
 #include <cstdint>
 #include <map>
@@ -24,6 +25,8 @@ public:
     /// Downloads the remaining results of the successful `items`, and prints a summary. Returns
     /// false if results are missing.
     bool finish(const Value::List& items);
+    /// Returns the successful `items` whose results are neither stored nor in the directory.
+    Result<std::vector<Doc>> find_lost(const Value::List& items);
     /// Returns true if finish() could not download results that the items have stored.
     bool is_incomplete() const { return is_incomplete_; }
 
@@ -32,7 +35,10 @@ private:
     using Attempt = std::pair<std::int64_t, std::int64_t>;
     using Listing = std::map<Attempt, Value::List>;
 
+    static Attempt attempt_of(Doc file);
     Result<Listing> list();
+    /// Marks the successful items as complete that are not `stored`, but were downloaded earlier.
+    void find_local_copies(const Value::List& items, const Listing& stored);
     Result<void> claim_paths(std::int64_t index, const Value::List& files);
     std::string path_of(std::int64_t index, const std::string& name) const;
     Result<void> note_omitted_links(Doc file);
@@ -43,12 +49,14 @@ private:
     std::vector<Doc> download_remaining(const Value::List& items);
     bool has_unmatched_pattern() const;
     void warn_of_empty_items() const;
+    void print_summary() const;
 
     const Context& context_;
     Api& api_;
     const std::string job_;
     const Doc group_;
     const std::string directory_;
+    DownloadRecord record_;
     WallTime next_poll_;
     /// The indexes of the items that return each file name.
     std::map<std::string, std::set<std::int64_t>> producers_;
@@ -57,7 +65,6 @@ private:
     /// The symlinks that matched a pattern, but that the nodes could not store.
     std::set<std::string> omitted_;
     std::string problem_;
-    bool has_failed_download_{};
     bool is_incomplete_{};
 };
 

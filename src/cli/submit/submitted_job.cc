@@ -155,6 +155,13 @@ private:
         note(
             "To run only the others again:\n  " + next_.resume(raised_limits(items["Items"].list()))
         );
+        const Value upgrade = api_.get_for_display({"operator", "upgrade"});
+        if (succeeded > 0 && !Doc(upgrade)["FinalizeTime"].text().empty()) {
+            note(
+                "That runs all items until the upgrade is final, so first run: " +
+                std::string(context_.program()) + " cluster upgrade -finalize"
+            );
+        }
         return items["Status"].text() == "stopped" ? kSubmitExitStopped : 1;
     }
 
@@ -270,6 +277,7 @@ private:
         const bool has_results = results_.finish(items["Items"].list());
         if (results_.is_incomplete()) {
             note("To download them later: " + next_.attach());
+            note("To run what is lost again: " + next_.resume(""));
         }
         return has_results;
     }
@@ -336,6 +344,51 @@ private:
 };
 
 }  // namespace
+
+Result<void> discard_lost_results(const Context& context, Api& api, const SubmittedJob& submitted) {
+    const Doc job(submitted.job);
+    const Doc group = job["TaskGroups"].at(0);
+    if (group["Output"].list().empty()) {
+        return {};
+    }
+    const std::string id = job["ID"].text();
+    NL_TRY(const Value response, api.get({"job", id, "items"}));
+    const Doc items(response);
+    if (!have_items_ended(items)) {
+        return {};
+    }
+    NL_TRY(
+        const auto lost,
+        ResultCollector(context, api, job, submitted.directory).find_lost(items["Items"].list())
+    );
+    if (lost.empty()) {
+        return {};
+    }
+    Value::List allocs;
+    for (const Doc item : lost) {
+        allocs.emplace_back(item["AllocID"].text());
+    }
+    const Value::Map event{
+        {"Target", Value::Map{{"Group", group["Name"].text()}}},
+        {"Message", "job submit found no copy of some results"},
+        {"Meta", Value::Map{{model::kLostResultsMeta, std::move(allocs)}}}
+    };
+    NL_TRY_VOID(api.put({"job", id, "scale"}, {}, event));
+    if (items["Succeeded"].integer() == items["Total"].integer()) {
+        // Registering a successful job unchanged would start nothing.
+        NL_TRY_VOID(api.remove({"job", id}));
+    }
+    print_progress(
+        context,
+        fmt::format(
+            "Running {}{} again, because no copy of the results can be read, here or in the "
+            "cluster.",
+            one_line(lost.front()["Input"].text_or("the command"), kFailureTextWidth),
+            lost.size() > 1 ? fmt::format(" and {} more", lost.size() - 1) : ""
+        )
+    );
+    return {};
+}
 
 int leave_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted) {
     const std::string id = Doc(submitted.job)["ID"].text();

@@ -14,6 +14,10 @@ struct SubmittedJob {
     std::string directory;
 };
 
+/// Prepares to resume an ended job: marks the successful items whose results cannot be read, so
+/// that they run again, and says so.
+Result<void> discard_lost_results(const Context& context, Api& api, const SubmittedJob& submitted);
+
 /// Prints the job's ID and how to wait for it. Returns 2 if no node can run it, and otherwise 0.
 int leave_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted);
 

@@ -15,4 +15,11 @@ inline constexpr const char* kSubmittedDetached = "detach";
 inline constexpr std::string_view kFailureSeenMessage =
     "job submit has shown the failure to its user";
 
+/// The key in the meta of a scaling event without a count. It lists the successful allocations of
+/// whose results the command has found no copy, so that a resumed job runs their items again.
+inline constexpr const char* kLostResultsMeta = "nomad_lite_lost_results";
+/// How the servers' error begins if none of a job's outputs can be listed for that reason.
+inline constexpr std::string_view kOutputsUnreachable =
+    "the job's outputs are on unreachable nodes";
+
 }  // namespace nl::model

@@ -2,6 +2,7 @@
 
 #include "model/deploy_marks.h"
 #include "model/runs/output.h"
+#include "model/runs/submitted.h"
 #include "state/features.h"
 #include "state/queries/items.h"
 #include "state/queries/run_values.h"
@@ -34,6 +35,27 @@ bool may_be_same(const model::TaskGroup& before, const model::TaskGroup& after) 
     a.output = after.output;
     a.reuse = after.reuse;
     return a == after;
+}
+
+/// Returns the IDs of the allocations that model::kLostResultsMeta names.
+std::set<std::string> lost_results(
+    const state::Snapshot& snapshot, const model::Job& job, const model::TaskGroup& group
+) {
+    std::set<std::string> out;
+    const state::ScalingEventsRow* row = snapshot.scaling_events(job.namespace_, job.id);
+    if (row == nullptr || !row->groups.contains(group.name)) {
+        return out;
+    }
+    for (const model::ScalingEvent& event : row->groups.at(group.name)) {
+        const auto lost = event.meta.find(model::kLostResultsMeta);
+        if (lost == event.meta.end() || lost->second.as_list() == nullptr) {
+            continue;
+        }
+        for (const Value& id : *lost->second.as_list()) {
+            out.insert(id.as_string() != nullptr ? *id.as_string() : "");
+        }
+    }
+    return out;
 }
 
 bool runs_once_per_release(const model::TaskGroup& group) {
@@ -107,7 +129,8 @@ const model::RunStep* earlier_result(
             result = step;
         }
     }
-    if (result == nullptr || result->state == StepState::Failed) {
+    if (result == nullptr || result->state == StepState::Failed ||
+        !lost_results(snapshot, job, group).empty()) {
         return nullptr;
     }
     const auto before = snapshot.job_version(job.namespace_, job.id, newest->job_version);
@@ -310,6 +333,7 @@ std::vector<model::ReusedItem> resumable_items(
         return has_same_names && outputs_are_retained(job, all, *run, now);
     };
     std::map<state::VersionOfJob, bool> known;
+    const std::set<std::string> lost = lost_results(snapshot, job, group);
     return state::reusable_items(
         snapshot.tables(),
         job,
@@ -318,7 +342,7 @@ std::vector<model::ReusedItem> resumable_items(
         [&](const model::ItemRecord& record) {
             const auto [at, is_new] = known.try_emplace(state::version_of_job(*record.group));
             at->second = is_new ? is_usable(at->first) : at->second;
-            return at->second;
+            return at->second && !lost.contains(record.alloc_id.str());
         }
     );
 }

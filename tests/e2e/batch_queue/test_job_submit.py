@@ -302,6 +302,29 @@ def test_a_command_on_a_lost_node_runs_again():
         assert (waiting.returncode, waiting.stdout.read()) == (0, "started\n") and "was lost" in waiting.stderr.read()
 
 
+def test_resuming_runs_only_the_items_whose_results_are_nowhere(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    write(tmp_path, {f"{name}.in": "" for name in "abc"})
+    with Cluster() as cluster:
+        (server,) = cluster.start_servers(1, lambda _: 'min_heartbeat_ttl = "3s"\nheartbeat_grace = "3s"')
+        (first,) = cluster.start_clients(1)
+        server.api().wait("a node", "/v1/nodes", lambda nodes: nodes[0]["Status"] == "ready")
+        done = submit(server, "-wait", "-driver", "raw_exec", "-each", "*.in", "-collect", "*.out", f"echo {{}} | tee -a {tmp_path}/runs > {{}}.out", cwd=tmp_path)
+        job = re.search(r"Waiting for (\S+)\.", done.stderr)[1]
+        first.kill()
+        server.api().wait("the node's loss", "/v1/nodes", lambda nodes: nodes[0]["Status"] == "down")
+        cluster.start_clients(1)
+        (tmp_path / "a.in.out").unlink()
+        write(tmp_path, {"b.in.out": "b.no\n", "runs": ""})
+        attached = submit(server, "-attach", job, cwd=tmp_path)
+        assert attached.returncode == 1 and "results of a.in, b.in:" in attached.stderr, attached.stderr
+        for is_first in (True, False):
+            done = submit(server, *advised(attached.stderr, "-resume"), cwd=tmp_path)
+            assert done.returncode == 0 and ("Running a.in and 1 more again" in done.stderr) == is_first, done.stderr
+            assert sorted((tmp_path / "runs").read_text().split()) == ["a.in", "b.in"]
+            assert [one.read_text() for one in sorted(tmp_path.glob("*.out"))] == ["a.in\n", "b.in\n", "c.in\n"]
+
+
 def test_a_user_of_an_installed_cluster():
     """No batch queue runs in the script's network namespace."""
     said = run_script([INSTALLED, """
