@@ -218,7 +218,10 @@ public:
         if (names_.has_several_tasks(allocation) || frame["GroupTasks"].integer() > 1) {
             partial.source += "/" + frame["Task"].text();
         }
-        if (const std::string error = frame["Error"].text(); !error.empty()) {
+        if (const std::string error = frame["Error"].text(); error.contains("Unknown allocation")) {
+            has_error_ = true;
+            without_logs_.insert(allocation);
+        } else if (!error.empty()) {
             has_error_ = true;
             warn_once(fmt::format(
                 "Cannot read the logs of {} (allocation {}): {}",
@@ -248,6 +251,13 @@ public:
             }
         }
         print_sorted();
+        if (!without_logs_.empty()) {
+            warn_once(fmt::format(
+                "The nodes have no logs of {} of the allocations, which printed nothing or whose "
+                "logs have expired.",
+                without_logs_.size()
+            ));
+        }
         return has_output_ || !has_error_;
     }
 
@@ -311,6 +321,7 @@ private:
     std::vector<Line> buffered_;
     std::size_t buffered_bytes_ = 0;
     std::set<std::string> warnings_;
+    std::set<std::string> without_logs_;
     bool has_output_ = false;
     bool has_error_ = false;
 };
