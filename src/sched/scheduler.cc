@@ -111,6 +111,19 @@ std::vector<const model::Job*> older_versions_placed(
     return out;
 }
 
+/// Returns true for an item of this version that completed at its first attempt, and that nothing
+/// refers to. Only its index still matters.
+bool is_settled_item(const state::AllocView& alloc, const model::Job& job) {
+    if (alloc.client_status() != model::AllocClientStatus::Complete ||
+        alloc.desired_status() != model::AllocDesiredStatus::Run ||
+        state::version_of_job(alloc.job()) != state::version_of_job(job)) {
+        return false;
+    }
+    const state::AllocDetails& details = alloc.details();
+    return details.previous_allocation.is_nil() && details.next_allocation.is_nil() &&
+           !details.desired_transition.force_reschedule.value_or(false);
+}
+
 struct CountPass {
     model::Plan plan;
     /// The groups that have optional canaries, and something that did not fit.
@@ -131,12 +144,21 @@ CountPass run_count_pass(
     // What ended of steps that don't run says nothing to a batch job: of thousands it is the most.
     const bool is_sparse = has_run && placing && job->type == "batch";
     const auto running = is_sparse ? steps.running(*job) : std::set<std::string_view>();
+    // Reconciling each finished item in every pass would make a large array quadratic.
+    const bool is_array = is_sparse && !job->gang && job->task_groups.size() == 1;
+    const model::RunStep* array = is_array ? steps.find(*job, job->task_groups[0].name) : nullptr;
+    const bool skips_settled = array != nullptr && array->since == Index{};
+    std::vector<std::uint32_t> settled;
     auto allocs = existing_allocs(
         in.snapshot,
         in.eval.namespace_,
         in.eval.job_id,
         in.now,
         [&](const state::AllocView& alloc) {
+            if (skips_settled && is_settled_item(alloc, *job)) {
+                settled.push_back(alloc.name_index());
+                return false;
+            }
             return !is_sparse || !alloc.client_terminal() || running.contains(alloc.task_group());
         }
     );
@@ -170,7 +192,8 @@ CountPass run_count_pass(
                     state::has_multiregion_deployment(in.snapshot, *job),
          .history = read_history(in.snapshot, job.get()),
          .reused_items = [&](std::string_view group, const model::RunStep* step
-                         ) { return state::reused_items(in.snapshot.tables(), *job, group, step); }}
+                         ) { return state::reused_items(in.snapshot.tables(), *job, group, step); },
+         .settled_items = settled}
     );
     if (const auto older = older_versions_placed(changes, job.get()); !older.empty()) {
         placer.emplace(in, *job, rng, older);

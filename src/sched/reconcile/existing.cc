@@ -9,6 +9,7 @@
 #include "state/queries/attempts.h"
 #include "state/queries/instances.h"
 #include "state/queries/items.h"
+#include "state/queries/job_allocs.h"
 #include "state/queries/replacements.h"
 
 #include <algorithm>
@@ -151,9 +152,9 @@ std::vector<ExistingAlloc> existing_allocs(
     bool some_came_back = false;
     std::map<std::pair<std::string_view, model::ReplacementOwner>, std::optional<std::int64_t>>
         rooms;
-    for (const state::AllocView view : snapshot.allocs_of_job(ns, job_id)) {
+    state::visit_allocs_of_job(snapshot, ns, job_id, [&](const state::AllocView& view) {
         if (matters && !matters(view)) {
-            continue;
+            return;
         }
         ExistingAlloc& alloc = out.emplace_back();
         fill(alloc, snapshot, view, now);
@@ -163,7 +164,7 @@ std::vector<ExistingAlloc> existing_allocs(
             alloc.room_to_stop = room;
         }
         some_came_back |= out.back().reconnected;
-    }
+    });
     if (some_came_back) {
         // Who has run longest may have to be known of each.
         for (ExistingAlloc& a : out) {

@@ -198,6 +198,8 @@ struct ReconcileInput {
     /// The items of a group that succeeded before the job was resumed. The step may be null.
     std::function<std::span<const model::ReusedItem>(std::string_view, const model::RunStep*)>
         reused_items{};
+    /// Of a job with one group: the indexes of complete items that are left out of `allocs`.
+    std::span<const std::uint32_t> settled_items{};
 };
 
 Changes reconcile(const ReconcileInput& input);

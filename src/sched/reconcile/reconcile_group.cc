@@ -64,6 +64,9 @@ void Reconciler::keep_places(GroupPass& pass) {
             static_cast<void>(item.index < pass.places.count && pass.places.claim(item.index));
         }
     }
+    for (const std::uint32_t index : in_.settled_items) {
+        static_cast<void>(pass.places.claim(index));
+    }
     drop_superseded_failures(sorted);
     const std::vector<Pair> pairs = take_pairs(sorted, pass.changes);
     keep_best(pass, sorted.keep);

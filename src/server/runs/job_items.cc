@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "model/runs/steps.h"
 #include "sched/reconcile/reschedule.h"
+#include "state/queries/job_allocs.h"
 
 #include <algorithm>
 #include <deque>
@@ -163,11 +164,16 @@ public:
                 item->add(record);
             }
         }
-        for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
-            if (state::version_of_job(alloc.job()) == version) {
-                add_alloc(alloc);
+        state::visit_allocs_of_job(
+            snapshot,
+            job.namespace_,
+            job.id,
+            [&](const state::AllocView& alloc) {
+                if (state::version_of_job(alloc.job()) == version) {
+                    add_alloc(alloc);
+                }
             }
-        }
+        );
     }
 
     const model::RunStep* step_of(const model::TaskGroup& group) const {
