@@ -1,11 +1,15 @@
 #include "drivers/users.h"
 
+#include "io/clock.h"
+
 #include <grp.h>
 #include <pwd.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <charconv>
+#include <map>
+#include <mutex>
 #include <optional>
 #include <sstream>
 
@@ -39,6 +43,20 @@ Result<DeniedIds::Ranges> ranges_of(const char* option, const std::string& text)
         out.emplace_back(*from, *to);
     }
     return out;
+}
+
+/// Each lookup may start `getent`, and each item of an array needs the same ones.
+Result<TaskUser> find_denied_user(const std::string& name) {
+    constexpr Duration kCachedFor = seconds(1);
+    static std::mutex mutex;
+    static std::map<std::string, std::pair<Instant, Result<TaskUser>>> cache;
+    const std::scoped_lock lock(mutex);
+    auto& [expires, user] = cache[name];
+    if (io::now() >= expires) {
+        user = find_user(name);
+        expires = io::now() + kCachedFor;
+    }
+    return user;
 }
 
 bool is_in(const DeniedIds::Ranges& ranges, std::uint32_t id) {
@@ -168,7 +186,7 @@ Result<void> check_user(
         if (name == denied) {
             return refused();
         }
-        const auto known = find_user(denied);
+        const auto known = find_denied_user(denied);
         if (!known) {
             continue;
         }

@@ -98,18 +98,12 @@ void runtime_message(char (&out)[kMaxMessageBytes]) {
 }
 
 /// Runs the runtime and waits for it; what else ends meanwhile is left for later. Its exit status.
-int run(char* const* argv, bool quiet) {
+int run(char* const* argv) {
     const pid_t pid = fork();
     if (pid == 0) {
         sigset_t none;
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, nullptr);
-        if (quiet) {
-            const int null_fd = open("/dev/null", O_RDWR);
-            for (int fd = 0; fd < 3; ++fd) {
-                dup2(null_fd, fd);
-            }
-        }
         execv(argv[0], argv);
         _exit(127);
     }
@@ -209,10 +203,10 @@ int main(int argc, char** argv) {
     char format_word[] = "--log-format";
     char json_word[] = "json";
     char root_word[] = "--root";
-    char create_word[] = "create";
+    char run_word[] = "run";
+    char detach_word[] = "--detach";
     char bundle_word[] = "--bundle";
     char pid_word[] = "--pid-file";
-    char start_word[] = "start";
     char* const create[] = {
         runtime,
         log_word,
@@ -221,7 +215,8 @@ int main(int argc, char** argv) {
         json_word,
         root_word,
         root,
-        create_word,
+        run_word,
+        detach_word,
         bundle_word,
         argv[1],
         pid_word,
@@ -231,19 +226,13 @@ int main(int argc, char** argv) {
         nullptr
     };
     // Its complaints go to its log; the task's standard error stays the task's.
-    if (run(create, false) != 0) {
+    if (run(create) != 0) {
         not_started(runtime);
     }
     char text[32];
     read_file(pid_file, text, sizeof text);
     const auto first = static_cast<pid_t>(std::strtol(text, nullptr, 10));
-    char* const start[] = {
-        runtime, log_word, log, format_word, json_word, root_word, root, start_word, id, nullptr
-    };
-    if (first <= 0 || run(start, true) != 0) {
-        if (first > 0) {
-            kill(first, SIGKILL);
-        }
+    if (first <= 0) {
         not_started(runtime);
     }
     char words[64];
