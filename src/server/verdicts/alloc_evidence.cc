@@ -203,7 +203,11 @@ std::optional<WallTime> fails_until(const AllocView& alloc, const TaskState& tas
 }
 
 std::optional<TaskObservation> task_wait(
-    const AllocView& alloc, const std::string& name, const TaskState& task, WallTime now
+    const state::Snapshot& state,
+    const AllocView& alloc,
+    const std::string& name,
+    const TaskState& task,
+    WallTime now
 ) {
     TaskObservation out;
     if (task.paused.ends_with("_pause")) {
@@ -223,7 +227,7 @@ std::optional<TaskObservation> task_wait(
         };
     } else if (last.type == "Template") {
         out = {Tasks::Blocked, about_task(alloc, name, last.message)};
-        if (!reword_template_wait(out.evidence, alloc.namespace_())) {
+        if (!reword_template_wait(out.evidence, alloc.namespace_(), &state)) {
             return std::nullopt;
         }
         out.evidence.hint.help += " The task then starts automatically.";
@@ -312,7 +316,8 @@ std::optional<TaskObservation> tasks_of(
                 return out;
             }
             for (const auto& seen :
-                 {task_wait(alloc, name, task, now), replaced_data(alloc, name, task, now)}) {
+                 {task_wait(state, alloc, name, task, now), replaced_data(alloc, name, task, now)
+                 }) {
                 if (seen && (!worst || seen->state > worst->state)) {
                     worst = seen;
                 }

@@ -78,7 +78,7 @@ std::size_t awaited_length(std::string_view list) {
 
 /// `entry` is "call(name)" or "call(name): error".
 Evidence describe_template_dependency(
-    const Awaitable& sort, std::string_view entry, std::string_view own_ns
+    Awaitable sort, std::string_view entry, std::string_view own_ns, const state::Snapshot* state
 ) {
     const std::size_t open = std::min(entry.find('('), entry.size() - 1);
     const std::size_t told = entry.find("): ");
@@ -89,6 +89,13 @@ Evidence describe_template_dependency(
     if (const std::size_t at = name.rfind('@'); at != name.npos && entry.starts_with("nomad.var")) {
         ns = name.substr(at + 1, name.find('.', at) - at - 1);
         name = name.substr(0, at);
+    }
+    // A node reports the same while its request has no answer. Creating the variable would
+    // overwrite it.
+    if (entry.starts_with("nomad.var.block(") && state != nullptr &&
+        state->variable(ns, name) != nullptr) {
+        sort.state = "has not reached the node yet";
+        sort.hint = kReachServers;
     }
     const bool is_vault = entry.starts_with("vault.");
     Evidence out;
@@ -112,7 +119,7 @@ Evidence describe_template_dependency(
 
 }  // namespace
 
-bool reword_template_wait(Evidence& evidence, std::string_view ns) {
+bool reword_template_wait(Evidence& evidence, std::string_view ns, const state::Snapshot* state) {
     constexpr std::string_view kMissing = "Missing: ";
     const std::string message = evidence.what;
     const std::size_t begin = message.find(kMissing);
@@ -124,7 +131,7 @@ bool reword_template_wait(Evidence& evidence, std::string_view ns) {
     evidence.what = message.substr(0, begin) + "a template is waiting: ";
     for (bool is_first = true; const Awaitable* sort = awaitable_at(list); is_first = false) {
         const std::size_t length = awaited_length(list);
-        Evidence one = describe_template_dependency(*sort, list.substr(0, length), ns);
+        Evidence one = describe_template_dependency(*sort, list.substr(0, length), ns, state);
         evidence.what += (is_first ? "" : "; ") + one.what;
         if (is_first) {
             evidence.hint = std::move(one.hint);

@@ -4,11 +4,14 @@
 // to server/verdicts.
 
 #include "server/verdicts/evidence.h"
+#include "state/snapshot.h"
 
 namespace nl::server::verdicts {
 
 /// If `evidence.what` contains a "Missing:" list, rewrites it, sets the hint for its first entry
-/// and returns true. `ns` is the job's namespace.
-bool reword_template_wait(Evidence& evidence, std::string_view ns);
+/// and returns true. `ns` is the job's namespace. `state` is given if the task still waits.
+bool reword_template_wait(
+    Evidence& evidence, std::string_view ns, const state::Snapshot* state = nullptr
+);
 
 }  // namespace nl::server::verdicts
