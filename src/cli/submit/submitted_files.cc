@@ -73,6 +73,15 @@ Result<std::vector<std::string>> match_inputs(
     std::vector<std::string> out;
     std::set<std::string> seen;
     for (const std::string& pattern : context.flags().list("each")) {
+        const auto is_misplaced = [](std::string_view name) {
+            return name.contains("**") && name != "**";
+        };
+        if (std::ranges::any_of(strings::split(pattern, "/"), is_misplaced)) {
+            context.ui().warn(
+                "Inside a name, ** matches no subdirectory. For those, write a pattern such as "
+                "'**/*.csv'."
+            );
+        }
         NL_TRY(auto paths, match_input_pattern(directory, pattern));
         for (std::string& path : paths) {
             if (!strings::is_utf8(path)) {

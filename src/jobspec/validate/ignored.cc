@@ -82,6 +82,9 @@ std::vector<std::string> ignored_settings(const model::JobSpec& job) {
                 quoted(name)
             );
         }
+        if (copies == 0) {
+            out.add("Group {}: each is empty, so the group runs nothing", quoted(name));
+        }
         for (const model::ServiceSpec& service : group.services) {
             find_ignored_in_service(
                 service,

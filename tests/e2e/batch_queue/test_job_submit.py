@@ -5,10 +5,12 @@ import re
 import shlex
 import signal
 import subprocess
+import sys
+import zipfile
 from pathlib import Path
 
 import pytest
-from harness import BINARY, DEADLINE, Cluster, until
+from harness import BINARY, DEADLINE, ROOT, Cluster, until
 from manual_pages import INSTALLED, run_script
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the exec driver needs root")
@@ -172,6 +174,7 @@ def test_the_printed_job_file_runs_and_nothing_else_is_uploaded(agent, tmp_path)
 @pytest.mark.parametrize(("arguments", "code", "message"), [
     (["-each", "*.nothing", "cat"], 1, "matches nothing"),
     (["-each", "[", "cat"], 1, "syntax error in pattern"),
+    (["-print", "-each", "**.in", "cat"], 0, "matches no subdirectory"),
     (["-each", "a.in", "b.in", "--", "cat"], 2, "Put patterns in quotes"),
     (["-upload", ".", "-each", "*.in", "-collect", "*", "cat"], 1, "every item would return it"),
     (["-upload", ".", "-each", ".env", "cat"], 1, "not among the uploaded files"),
@@ -267,6 +270,24 @@ def test_what_a_command_does_not_get_is_named(agent, tmp_path, monkeypatch):
     out, said = command.communicate(timeout=DEADLINE)
     assert out == os.environ["WORD"] + "\n", said
     assert "it is a virtualenv" in said and "your Python environment" in said and "standard input" in said
+
+
+def test_an_empty_array_is_named(agent, tmp_path):
+    write(tmp_path, {"a.in": ""})
+    text = submit(agent, "-print", "-each", "*.in", "cat", cwd=tmp_path).stdout.replace('["a.in"]', "[]")
+    done = agent.cli("job", "run", "-detach", "-", input=text)
+    assert "each is empty" in done.stdout + done.stderr
+
+
+def test_the_tutorials_recipe_for_python_packages(agent, tmp_path):
+    install, flags = re.search(r"`(pip install .*?)`.* pass `(.*?)`", Path(ROOT, "docs/tutorials/batch.md").read_text()).groups()
+    with zipfile.ZipFile(tmp_path / "solver-1-py3-none-any.whl", "w") as wheel:
+        wheel.writestr("solver.py", "ANSWER = 42")
+        for name, text in {"METADATA": "Metadata-Version: 2.1\nName: solver\nVersion: 1", "WHEEL": "Wheel-Version: 1.0", "RECORD": ""}.items():
+            wheel.writestr(f"solver-1.dist-info/{name}", text)
+    write(tmp_path, {"requirements.txt": "--no-index\n--find-links .\nsolver\n", "fit.py": "import solver; print(solver.ANSWER)"})
+    subprocess.run([sys.executable, "-m", *install.split()], cwd=tmp_path, check=True)
+    assert submit(agent, "-wait", *flags.split(), "python3 fit.py", cwd=tmp_path).stdout == "42\n"
 
 
 def test_output_that_cannot_be_written_fails_the_command(agent):
