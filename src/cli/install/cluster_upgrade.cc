@@ -276,7 +276,8 @@ Result<int> finalize_upgrade(Context& context) {
         );
     }
     context.line(
-        "The cluster uses feature level {}, and the upgrade can no longer be rolled back",
+        "The cluster uses feature level {}, and can no longer be rolled back to a release with a "
+        "lower one",
         Doc(*status)["FeatureLevel"].integer()
     );
     if (Doc(before)["FeatureLevel"].integer() < kLevelOfSpares) {
