@@ -215,14 +215,18 @@ def installed_with(settings):
 # Page -> how it is run; see run_page. Unless it says otherwise, a page begins where `nomad-lite install` ends.
 RUNS = {
     "README.md": {
-        # ./run starts the agent, but neither installs packages nor builds.
-        "before": MACHINE + f"""mkdir -p build/fast/bin tools
-ln -s {BINARY} build/fast/bin/nomad-lite; ln -s {ROOT}/run {ROOT}/examples .; ln -s /bin/true tools/setup; ln -s /bin/true tools/cmake
+        # ./run installs packages and starts the agent, but does not build.
+        "before": MACHINE + f"""mkdir -p build/fast/bin build/node tools; touch build/node/installed
+ln -s {BINARY} build/fast/bin/nomad-lite; ln -s {ROOT}/run {ROOT}/examples .; cp {ROOT}/tools/setup tools; ln -s /bin/true tools/cmake
+. {E2E}/manual/minimal_debian.sh
 exec 8< <(PATH=$PWD/tools:$PATH exec ./run)
 script=$!
 grep -m 1 'Press Ctrl-C' <&8
 """,
-        "after": 'url=$(nomad-lite deploy 2> /dev/null); page=$(curl -sf $url); kill $script; cat <&8; curl -s $url && exit 1; echo $page\n',
+        "after": """nomad-lite job submit -print true | grep 'driver *= "exec"'
+apt-get install curl
+url=$(nomad-lite deploy 2> /dev/null); page=$(curl -sf $url); kill $script; cat <&8; curl -s $url && exit 1; echo $page
+""",
     },
     "docs/tutorials/installing.md": {"before": MACHINE + DOWNLOADED, "after": "nomad-lite node status -self"},
     "docs/tutorials/first-day.md": {},
