@@ -1,0 +1,96 @@
+"""Runs pipelines over files through `job submit` and through GNU parallel. The results are equal byte for byte, or `job submit` fails."""
+
+import os
+import random
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from batch_queue.test_job_submit import submit
+from harness import Cluster
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("parallel"), reason="needs root and GNU parallel")
+
+SEEDS = os.environ.get("NL_DIFFERENTIAL_SEEDS", "1").split()
+FILTERS = ["sort", "sort -rn", "uniq -c", "tac", "cut -c2-", "awk 'NR % 3'", "grep -v 77", "rev", "gzip -n | gunzip"]
+# Each uses the uploaded files in another way, and must not see what other items do to them.
+SOURCES = ['cat "$1"', 'sed -i 1d "$1"; cat "$1"', 'cat "$1" >> notes; cat notes', 'mv data old; cat old/"${1#data/}"', 'gzip "$1"; zcat "$1.gz"']
+DIRECTORIES = ["data", "data/a b", "data/x/y"]
+MEGABYTE = 1 << 20
+
+
+class Project:
+    def __init__(self, seed, directory):
+        self.random, self.directory = random.Random(seed), directory
+        self.inputs = [f"{DIRECTORIES[number % 3]}/{number}.csv" for number in range(self.random.randint(3, 6))]
+        for name in self.inputs:
+            (directory / name).parent.mkdir(parents=True, exist_ok=True)
+            (directory / name).write_text("".join(f"{self.random.randrange(10**9)}\n" for _ in range(self.random.choice((10, 3000, 30000)))))
+        (directory / "notes").write_text("1\n")
+        (directory / "model").write_bytes(self.random.randbytes(self.random.choice((10, MEGABYTE // 2, 6 * MEGABYTE))))
+        self.stages = [f"({self.random.choice(SOURCES)})", *self.random.sample(FILTERS, 2)]
+
+    def write_script(self, version, buffered_mb=0, scratch_mb=0):
+        """Each version gives other results of the same size. The first input also needs that much memory and disk."""
+        (self.directory / "step").write_text(f"""export LC_ALL=C
+[ "$1" = {self.inputs[0]} ] && memory={buffered_mb} disk={scratch_mb}
+mkdir -p "$(dirname "out/${{1#data/}}")"
+head -c ${{disk:-0}}M /dev/zero > scratch && rm scratch || exit
+{{ head -c ${{memory:-0}}M /dev/zero | tail | wc -c; cksum model; echo {version}; {" | ".join(self.stages)}; }} | cat > "out/${{1#data/}}"
+""")
+
+    def expected(self):
+        line = 'cp -r . ../copy{#} && cd ../copy{#} && rm -rf out && sh step {} && cp -r out ../expected/ && rm -r "$PWD"'
+        (self.directory.parent / "expected").mkdir(exist_ok=True)
+        subprocess.run(["parallel", "--will-cite", "--jobs", "1", line, ":::", *self.inputs], cwd=self.directory, check=True)
+        return results_in(self.directory.parent / "expected")
+
+
+def results_in(directory):
+    return {str(one.relative_to(directory)): one.read_bytes() for one in directory.glob("out/**/*") if one.is_file()}
+
+
+@pytest.fixture(scope="module")
+def agent():
+    with Cluster() as cluster:
+        disk = Path(cluster.folder, "disk")
+        disk.mkdir()
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4g", "none", disk], check=True)
+        started = cluster.ready(client=f'alloc_dir = "{disk}/alloc"\n')
+        started.disk = disk
+        yield started
+
+
+@pytest.mark.parametrize("condition", ["plain", "rerun", "memory", "disk"])
+@pytest.mark.parametrize("seed", SEEDS)
+def test_the_results_equal_those_of_gnu_parallel(agent, tmp_path, seed, condition):
+    project = Project(f"{seed}/{condition}", tmp_path / "work")
+    collected = "out/**/*.csv" if condition == "plain" else "out"
+    array = ("-upload", ".", "-each", "data/**/*.csv", "-collect", collected, "-memory", "48M", "--", "sh", "step")
+
+    def run(*arguments, may_fail=False):
+        done = submit(agent, "-wait", *arguments, cwd=project.directory)
+        assert done.returncode == 0 or may_fail, done.stderr
+        if done.returncode == 0:
+            ours, theirs = results_in(project.directory), project.expected()
+            assert not [name for name in ours | theirs if ours.get(name) != theirs.get(name)], done.stderr
+        return re.search(r"Waiting for (\S+)\.", done.stderr)[1]
+
+    def resize_disk(size):
+        subprocess.run(["mount", "-o", f"remount,size={size}", agent.disk], check=True)
+
+    size = project.random.randint(50, 70)
+    project.write_script(1, buffered_mb=size * (condition == "memory"), scratch_mb=size * (condition == "disk"))
+    if condition == "disk":
+        resize_disk(shutil.disk_usage(agent.disk).used + project.random.randint(1, 40) * MEGABYTE)
+    try:
+        job = run(*array, may_fail=condition in ("memory", "disk"))
+    finally:
+        resize_disk("4g")
+    if condition == "rerun":
+        project.write_script(2)
+        job = submit(agent, *array, cwd=project.directory).stdout.strip()
+        agent.api().wait("the second job's end", f"/v1/job/{job}", lambda found: found["Status"] == "dead")
+    run("-memory", "128M", "-resume", job)
