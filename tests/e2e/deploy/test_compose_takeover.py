@@ -146,6 +146,8 @@ def test_a_tag_of_a_registry_is_pinned_to_its_digest(world, tmp_path, request):
     registry.stop()
     assert "cannot pull the image" in deploy(code=1, pull_policy="always")
     assert running() == (f"{name}@{second.manifest}", "second")
+    site.server.cli("job", "restart", "-yes", "-on-error=fail", "pinned")
+    until("the restart without the registry", lambda: running() == (f"{name}@{second.manifest}", "second"))
 
 
 @long_test

@@ -282,6 +282,24 @@ def test_images_are_pulled_with_a_login_and_go_after_their_last_task(place):
     assert IMAGE in str(engine.call("GET", "/images/json"))
 
 
+def test_an_unused_image_goes_although_its_tag_has_moved(place, request):
+    engine, agent, driver, config = place
+    if not shutil.which("docker-registry"):
+        pytest.skip("docker-registry is not installed")
+    if driver == "podman":
+        pytest.skip("podman asks registries on loopback over TLS unless its own configuration says otherwise")
+    registry, ids = ImageRegistry(tempfile.mkdtemp(dir=engine.folder)), []
+    request.addfinalizer(registry.stop)
+    for edition in ("old", "new"):
+        name = registry.push(Image(Env=["PATH=/bin", f"EDITION={edition}"]), "team/moving", "latest")
+        running(agent, run(agent, job(edition, driver, config("sleep 600", image=name), kind="service")))
+        ids.append(engine.call("GET", f"/images/{name}/json")["Id"])
+    purge(agent, "old")
+    until("the old image to go", lambda: ids[0] not in str(engine.call("GET", "/images/json")), 60)
+    assert engine.call("GET", f"/images/{name}/json")["Id"] == ids[1]
+    purge(agent, "new")
+
+
 def test_23_a_link_that_is_planted_after_the_look(place):
     """A sidecar shares alloc/ and puts a link to the node's root in the place of a folder that the main task mounts."""
     _, agent, driver, config = place
