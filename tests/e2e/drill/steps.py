@@ -262,16 +262,35 @@ def collect_garbage(drill):
     drill.must("system", "gc")
 
 
-@step(1)
-def upgrade(drill):
-    """The new program differs by one trailing byte. tests/e2e/upgrades covers upgrades from earlier releases."""
-    program = shutil.copy(BINARY, drill.room.folder)
-    os.truncate(program, os.path.getsize(program) + drill.random.randrange(1, 1000))
+def install_everywhere(drill, *flags):
     for machine in drill.members:
-        drill.must("install", on=machine, program=program)
+        drill.must("install", *flags, on=machine, program=Path(drill.room.folder, "nomad-lite"))
         machine.disable("agent")
         machine.start()
         until("healthy servers", lambda: drill.terminal().get("/v1/operator/autopilot/health")["Healthy"])
+
+
+@step(1)
+def upgrade(drill):
+    """Without NL_DRILL_UPGRADE, the new program differs only by trailing bytes."""
+    program = shutil.copy(os.environ.get("NL_DRILL_UPGRADE", BINARY), Path(drill.room.folder, "nomad-lite"))
+    os.truncate(program, os.path.getsize(program) + drill.random.randrange(1, 1000))
+    install_everywhere(drill)
+
+
+@step(0)
+def upgrade_and_roll_back(drill):
+    def versions():
+        return {one["Version"] for one in drill.terminal().get("/v1/nodes")}
+
+    before = versions()
+    upgrade(drill)
+    until("the nodes' new version", lambda: "NL_DRILL_UPGRADE" not in os.environ or versions().isdisjoint(before))
+    drill.after(15)
+    drill.settle(time.time())
+    install_everywhere(drill, "-rollback")
+    until("the nodes' old version", lambda: versions() == before)
+    drill.after(15)
 
 
 @step(1)
