@@ -1,14 +1,4 @@
 # Benchmarks measure and never judge; CI runs each for a moment to see that it works.
-add_executable(spine_bench spine_bench.cc support.cc)
-nl_warnings(spine_bench)
-target_include_directories(spine_bench PRIVATE ${CMAKE_SOURCE_DIR})
-target_link_libraries(spine_bench PRIVATE nl_io_http nl_io nl_wire Threads::Threads)
-set_target_properties(spine_bench PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
-foreach(what coldstart latency memory register)
-  add_test(NAME bench/spine_${what}
-    COMMAND spine_bench ${what} --binary ${CMAKE_BINARY_DIR}/bin/nomad-lite --rounds 1 --count 3)
-  set_tests_properties(bench/spine_${what} PROPERTIES LABELS bench PROCESSORS 2 TIMEOUT 120)
-endforeach()
 add_executable(hcl_bench hcl_bench.cc)
 nl_warnings(hcl_bench)
 target_link_libraries(hcl_bench PRIVATE nl_jobspec)
@@ -40,7 +30,7 @@ nl_warnings(node_bench)
 target_include_directories(node_bench PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(node_bench PRIVATE nl_io_http nl_io nl_wire Threads::Threads)
 set_target_properties(node_bench PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
-foreach(what short logs idle)
+foreach(what short logs idle coldstart)
   add_test(NAME bench/node_${what}
     COMMAND node_bench ${what} --binary ${CMAKE_BINARY_DIR}/bin/nomad-lite --rounds 1 --count 5)
   set_tests_properties(bench/node_${what} PROPERTIES LABELS bench PROCESSORS 2 TIMEOUT 120)

@@ -2,6 +2,7 @@
 //   node_bench short    tasks of /bin/true completed a second, jobs of --count tasks (B5)
 //   node_bench logs     a line written by a task -> the same line at a follower over HTTP (L1)
 //   node_bench idle     memory of helpers and agent for each of --count idle tasks (B8)
+//   node_bench coldstart   the time from starting the agent until it reports a leader
 // Options: --binary PATH --rounds N --count N. Prints the machine's limits first.
 
 #include "bench/support.h"
@@ -87,6 +88,33 @@ std::int64_t summary_of(io::http::HttpClient& client, const std::string& job, co
     const Value& group = summary.as_map()->at("Summary").as_map()->at("g");
     const Value& value = group.as_map()->at(field);
     return value.as_int() != nullptr ? *value.as_int() : 0;
+}
+
+void coldstart(const Options& o) {
+    std::vector<double> ms;
+    for (int i = 0; i < o.rounds; ++i) {
+        Agent agent(o.binary);
+        if (i == 0) {
+            print_limits(agent);
+        }
+        const std::int64_t start = monotonic_ns();
+        agent.start();
+        ms.push_back(static_cast<double>(monotonic_ns() - start) / 1e6);
+    }
+    report(
+        "coldstart",
+        {{"rounds", o.rounds},
+         {"p50_ms", percentile(ms, 0.5)},
+         {"min_ms", percentile(ms, 0)},
+         {"max_ms", percentile(ms, 1)}},
+        fmt::format(
+            "exec to leader known, {} rounds: median {:.1f} ms, min {:.1f}, max {:.1f}",
+            o.rounds,
+            percentile(ms, 0.5),
+            percentile(ms, 0),
+            percentile(ms, 1)
+        )
+    );
 }
 
 void short_tasks(const Options& o) {
@@ -323,8 +351,12 @@ int run(int argc, char** argv) {
         logs(o);
     } else if (o.what == "idle") {
         idle_tasks(o);
+    } else if (o.what == "coldstart") {
+        coldstart(o);
     } else {
-        give_up("usage: node_bench short|logs|idle [--binary PATH] [--rounds N] [--count N]");
+        give_up(
+            "usage: node_bench short|logs|idle|coldstart [--binary PATH] [--rounds N] [--count N]"
+        );
     }
     return 0;
 }

@@ -335,32 +335,6 @@ std::int64_t waits_of(pid_t pid) {
     return sum;
 }
 
-std::vector<pid_t> family_of(pid_t pid) {
-    std::vector<std::pair<pid_t, pid_t>> parents;
-    if (DIR* proc = opendir("/proc"); proc != nullptr) {
-        while (const dirent* entry = readdir(proc)) {          // NOLINT(concurrency-mt-unsafe)
-            const pid_t candidate = std::atoi(entry->d_name);  // NOLINT
-            if (candidate <= 0) {
-                continue;
-            }
-            const std::string stat = file_text(fmt::format("/proc/{}/stat", candidate));
-            const std::size_t end = stat.rfind(')');
-            if (end != std::string::npos) {
-                parents.emplace_back(candidate, std::atoi(stat.c_str() + end + 4));  // NOLINT
-            }
-        }
-        closedir(proc);
-    }
-    std::set<pid_t> family{pid};
-    for (bool grew = true; grew;) {
-        grew = false;
-        for (const auto& [child, parent] : parents) {
-            grew = (family.contains(parent) && family.insert(child).second) || grew;
-        }
-    }
-    return {family.begin(), family.end()};
-}
-
 Limits machine_limits(const std::string& folder) {
     Limits out;
     const std::string path = folder + "/limits";
@@ -404,35 +378,6 @@ void report(const std::string& name, Value::Map figures, const std::string& line
         line.c_str()
     );
     std::fflush(stdout);
-}
-
-std::string shell_job(
-    const std::string& id, const std::string& type, int count, const std::string& script
-) {
-    const Value::Map task{
-        {"Name", "t"},
-        {"Driver", "raw_exec"},
-        {"Config", Value::Map{{"command", "/bin/sh"}, {"args", Value::List{"-c", script}}}},
-        {"Resources", Value::Map{{"CPU", 1}, {"MemoryMB", 10}}},
-        {"LogConfig", Value::Map{{"MaxFiles", 1}, {"MaxFileSizeMB", 1}}}
-    };
-    const Value::Map group{
-        {"Name", "g"},
-        {"Count", count},
-        {"EphemeralDisk", Value::Map{{"SizeMB", 10}}},
-        {"Update", type == "service" ? Value(Value::Map{{"MaxParallel", 0}}) : Value()},
-        {"Tasks", Value::List{task}}
-    };
-    return wire::write_json(Value(Value::Map{
-        {"Job",
-         Value::Map{
-             {"ID", id},
-             {"Name", id},
-             {"Type", type},
-             {"Datacenters", Value::List{"*"}},
-             {"TaskGroups", Value::List{group}}
-         }}
-    }));
 }
 
 pid_t start_program(const std::vector<std::string>& arguments, const std::string& log) {

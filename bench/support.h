@@ -76,8 +76,6 @@ std::int64_t resident_kb(pid_t pid);
 double cpu_seconds(pid_t pid);
 /// How often a thread of the process has begun to wait for something.
 std::int64_t waits_of(pid_t pid);
-/// The process and all its descendants.
-std::vector<pid_t> family_of(pid_t pid);
 
 struct Limits {
     double fdatasync_p50_us{0};
@@ -90,11 +88,6 @@ Limits machine_limits(const std::string& folder);
 double percentile(std::vector<double> values, double p);
 /// Prints `{"bench":name,...}` and the readable line.
 void report(const std::string& name, Value::Map figures, const std::string& line);
-
-/// A job as JSON text with one task that runs `script` with /bin/sh.
-std::string shell_job(
-    const std::string& id, const std::string& type, int count, const std::string& script
-);
 
 /// Starts a program, given by its path or name, and appends its output to `log`. Exits on failure.
 pid_t start_program(const std::vector<std::string>& arguments, const std::string& log);
