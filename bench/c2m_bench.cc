@@ -11,6 +11,7 @@
 // the allocations are placed; at the end every job must have exactly the allocations it wants, each
 // index once, all running and none on a dead node. What is found wrong is printed; the exit is 1.
 
+#include "bench/cluster.h"
 #include "bench/support.h"
 #include "wire/value_json.h"
 
@@ -25,7 +26,6 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
-#include <fstream>
 #include <functional>
 #include <memory>
 #include <set>
@@ -116,61 +116,12 @@ private:
 
 class Cluster {
 public:
-    explicit Cluster(const Options& options) : o_(options) {
-        std::string pattern = "/var/tmp/nomad-lite-c2m.XXXXXX";
-        if (mkdtemp(pattern.data()) == nullptr) {
-            give_up("cannot create a directory in /var/tmp");
-        }
-        folder_ = pattern;
-    }
-    Cluster(const Cluster&) = delete;
-    Cluster& operator=(const Cluster&) = delete;
-    ~Cluster() {
-        nodes_.reset();
-        mortal_.reset();
-        servers_.clear();
-        if (std::system(("rm -rf '" + folder_ + "'").c_str()) != 0) {  // NOLINT: one thread
-            std::fprintf(stderr, "bench: %s could not be removed\n", folder_.c_str());
-        }
-    }
-
-    void start() {
-        std::string join;
+    explicit Cluster(const Options& options)
+        : o_(options), servers_(options.binary, kServers, "", "WARN") {
         for (int i = 0; i < kServers; ++i) {
-            ports_.push_back(free_port());
-            join += fmt::format("{}\"127.0.0.1:{}\"", i == 0 ? "" : ", ", ports_.back());
-            rpc_ += fmt::format("{}127.0.0.1:{}", i == 0 ? "" : ",", ports_.back());
+            rpc_ += fmt::format("{}127.0.0.1:{}", i == 0 ? "" : ",", servers_.rpc_port(i));
+            wait_until_joined(i);
         }
-        for (int i = 0; i < kServers; ++i) {
-            const std::string name = fmt::format("server{}", i + 1);
-            const std::string config = folder_ + "/" + name + ".hcl";
-            std::ofstream(config) << fmt::format(
-                "data_dir = \"{0}/{1}\"\nname = \"{1}\"\nbind_addr = \"127.0.0.1\"\n"
-                "log_level = \"WARN\"\nports {{\n  http = 0\n  rpc = {2}\n  serf = {2}\n}}\n"
-                "server {{\n  enabled = true\n  bootstrap_expect = {3}\n  server_join {{\n"
-                "    retry_join = [{4}]\n  }}\n}}\n",
-                folder_,
-                name,
-                ports_[static_cast<std::size_t>(i)],
-                kServers,
-                join
-            );
-            servers_.push_back(nullptr);
-            http_.emplace_back();
-            launch(static_cast<std::size_t>(i));
-        }
-        for (std::size_t i = 0; i < kServers; ++i) {
-            find_address(i);
-        }
-        auto client = connect(0);
-        for (int tries = 0; tries < 3000; ++tries) {
-            const auto answer = client->send({.method = "GET", .target = "/v1/status/leader"});
-            if (answer && answer->status == 200 && answer->body.size() > 2) {
-                return;
-            }
-            pause_ms(10);
-        }
-        give_up("there is no leader");
     }
 
     double join_nodes() {
@@ -185,27 +136,10 @@ public:
 
     /// Kills the leader's process and starts it again.
     void replace_leader() {
-        for (int tries = 0; tries < 3000; ++tries) {
-            for (std::size_t i = 0; i < kServers; ++i) {
-                const auto answer =
-                    connect(i)->send({.method = "GET", .target = "/v1/status/leader"});
-                if (!answer || answer->status != 200) {
-                    continue;
-                }
-                for (std::size_t k = 0; k < kServers; ++k) {
-                    if (answer->body.find(fmt::format(":{}\"", ports_[k])) != std::string::npos) {
-                        servers_[k]->kill_now();
-                        servers_[k].reset();
-                        std::remove(address_file(k).c_str());
-                        launch(k);
-                        find_address(k);
-                        return;
-                    }
-                }
-            }
-            pause_ms(10);
-        }
-        give_up("there is no leader to kill");
+        const int leader = servers_.leader();
+        servers_.end(leader);
+        servers_.start(leader);
+        wait_until_joined(leader);
     }
 
     /// Kills a tenth of the nodes at once; as many others join.
@@ -256,14 +190,6 @@ public:
         return out;
     }
 
-    std::unique_ptr<io::http::HttpClient> connect(std::size_t server) const {
-        auto client = io::http::HttpClient::open({.address = "http://" + http_[server]});
-        if (!client) {
-            give_up(client.error().message);
-        }
-        return std::move(*client);
-    }
-
     std::int64_t count_of(std::int64_t number) const {
         return o_.allocations / o_.jobs + (number < o_.allocations % o_.jobs ? 1 : 0);
     }
@@ -287,7 +213,7 @@ public:
         std::vector<std::thread> threads;
         for (std::int64_t c = 0; c < o_.clients; ++c) {
             threads.emplace_back([&, c] {
-                auto client = connect(static_cast<std::size_t>(c) % kServers);
+                auto client = servers_.connect(static_cast<int>(c % kServers));
                 for (std::int64_t i = next++; i < o_.jobs; i = next++) {
                     request(*client, "PUT", "/v1/jobs", job(i));
                 }
@@ -330,7 +256,7 @@ public:
     }
 
     std::int64_t disk_bytes() const {
-        FILE* p = popen(fmt::format("du -sb '{}/server1'", folder_).c_str(), "r");  // NOLINT
+        FILE* p = popen(fmt::format("du -sb '{}/s0'", folder()).c_str(), "r");  // NOLINT
         long long bytes = 0;
         if (p != nullptr) {
             if (std::fscanf(p, "%lld", &bytes) != 1) {  // NOLINT: our own tool's output
@@ -342,8 +268,8 @@ public:
     }
     std::vector<pid_t> server_pids() const {
         std::vector<pid_t> out;
-        for (const auto& server : servers_) {
-            out.push_back(server->pid());
+        for (int i = 0; i < kServers; ++i) {
+            out.push_back(servers_.pid(i));
         }
         return out;
     }
@@ -359,42 +285,25 @@ public:
         }
         return sum;
     }
-    const std::string& folder() const { return folder_; }
+    const std::string& folder() const { return servers_.folder(); }
 
 private:
-    std::string address_file(std::size_t server) const {
-        return fmt::format("{}/server{}/addresses.json", folder_, server + 1);
-    }
-    void launch(std::size_t server) {
-        const std::string name = fmt::format("server{}", server + 1);
-        servers_[server] = std::make_unique<Child>(
-            std::vector<std::string>{
-                o_.binary, "agent", "-config", fmt::format("{}/{}.hcl", folder_, name)
-            },
-            folder_ + "/" + name + ".log"
-        );
-    }
-    void find_address(std::size_t server) {
+    void wait_until_joined(int server) const {
         for (int tries = 0; tries < 3000; ++tries) {
-            const auto parsed = wire::parse_json(file_text(address_file(server)));
-            if (parsed && parsed->as_map() != nullptr && parsed->as_map()->contains("http")) {
-                http_[server] = *parsed->as_map()->at("http").as_string();
+            const auto answer = servers_.connect(server)->send({.target = "/v1/status/leader"});
+            if (answer && answer->status == 200 && answer->body.size() > 2) {
                 return;
             }
             pause_ms(10);
         }
-        give_up(fmt::format(
-            "server {} does not listen:\n{}",
-            server + 1,
-            file_text(fmt::format("{}/server{}.log", folder_, server + 1))
-        ));
+        give_up(fmt::format("server {} knows no leader; its log is in {}", server, folder()));
     }
 
     /// Starts nodes and returns when they are registered.
     std::unique_ptr<Child> simulated(const std::string& name, std::int64_t count) const {
         // Room for everything, half as much again.
         const std::int64_t each = o_.allocations / o_.nodes + 1;
-        const std::string log = fmt::format("{}/{}.log", folder_, name);
+        const std::string log = fmt::format("{}/{}.log", folder(), name);
         auto child = std::make_unique<Child>(
             std::vector<std::string>{
                 o_.binary,
@@ -422,8 +331,8 @@ private:
     Value ask(const std::string& target) const {
         std::string why;
         for (int tries = 0; tries < 3000; ++tries) {
-            const auto answer = connect(static_cast<std::size_t>(tries) % kServers)
-                                    ->send({.method = "GET", .target = target});
+            const auto answer =
+                servers_.connect(tries % kServers)->send({.method = "GET", .target = target});
             if (answer && answer->status == 200) {
                 auto value = wire::parse_json(answer->body);
                 if (value) {
@@ -437,11 +346,8 @@ private:
     }
 
     const Options& o_;
-    std::string folder_;
-    std::vector<int> ports_;
+    Servers servers_;
     std::string rpc_;
-    std::vector<std::string> http_;
-    std::vector<std::unique_ptr<Child>> servers_;
     std::unique_ptr<Child> nodes_;
     std::unique_ptr<Child> mortal_;
     int generation_{0};
@@ -452,7 +358,6 @@ int run(int argc, char** argv) {
     Cluster cluster(o);
     const Limits limits = machine_limits(cluster.folder());
     fmt::print("fdatasync of 4 KiB p50 {:.0f} us\n", limits.fdatasync_p50_us);
-    cluster.start();
     const double joined = cluster.join_nodes();
     fmt::print("{} nodes joined in {:.1f} s\n", o.nodes, joined);
     std::fflush(stdout);

@@ -21,7 +21,9 @@ constexpr int kNodePollsMax = 600;
 
 }  // namespace
 
-Servers::Servers(std::string binary, int count, const std::string& settings)
+Servers::Servers(
+    std::string binary, int count, const std::string& settings, const std::string& log_level
+)
     : binary_(std::move(binary)) {
     std::string pattern = "/var/tmp/nomad-lite-bench.XXXXXX";
     if (mkdtemp(pattern.data()) == nullptr) {
@@ -39,6 +41,7 @@ Servers::Servers(std::string binary, int count, const std::string& settings)
     }
     for (int i = 0; i < count; ++i) {
         std::ofstream config(path(i) + ".hcl");
+        config << "log_level = \"" << log_level << "\"\n";
         config << fmt::format(
             "data_dir = \"{0}\"\nname = \"s{1}\"\nbind_addr = \"127.0.0.1\"\n"
             "ports {{\n  http = {2}\n  rpc = {3}\n  serf = {4}\n}}\nserver {{\n  enabled = true\n"
@@ -93,7 +96,7 @@ void Servers::end(int i) {
     }
 }
 
-std::unique_ptr<io::http::HttpClient> Servers::connect(int i) {
+std::unique_ptr<io::http::HttpClient> Servers::connect(int i) const {
     auto client = io::http::HttpClient::open({.address = "http://" + http(i)});
     if (!client) {
         give_up(client.error().message);

@@ -16,7 +16,12 @@ namespace nl::bench {
 class Servers {
 public:
     /// `settings` is added to the server block of each configuration.
-    Servers(std::string binary, int count, const std::string& settings = {});
+    Servers(
+        std::string binary,
+        int count,
+        const std::string& settings = {},
+        const std::string& log_level = "INFO"
+    );
     Servers(const Servers&) = delete;
     Servers& operator=(const Servers&) = delete;
     ~Servers();
@@ -31,7 +36,7 @@ public:
     const std::string& http(int i) const { return at(i).http; }
     int rpc_port(int i) const { return at(i).rpc; }
     int serf_port(int i) const { return at(i).serf; }
-    std::unique_ptr<io::http::HttpClient> connect(int i);
+    std::unique_ptr<io::http::HttpClient> connect(int i) const;
     /// Waits for a running leader and returns its number.
     int leader();
     /// Waits until the servers are idle. A new cluster first generates keys.
