@@ -26,9 +26,6 @@ foreach(file IN LISTS e2e)
     ENVIRONMENT "NOMAD_LITE=${NL_TESTED_PROGRAM};NL_SIM=${CMAKE_BINARY_DIR}/bin/sim;PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
-# Builds Prometheus the first time.
-set_tests_properties(e2e/prometheus PROPERTIES PROCESSORS 2 TIMEOUT 1800 COST 1000)
-
 # Long, because they wait for what users would wait for: deadlines, delays, schedules. They begin early.
 set_tests_properties(e2e/job_lives e2e/steps_cases e2e/job_operators e2e/multiregion e2e/manual e2e/first_month e2e/drill e2e/compose_differential e2e/compose_takeover PROPERTIES COST 500)
 if(DEFINED ENV{NL_DRILL_SEEDS})

@@ -79,6 +79,7 @@ def prometheus_that_knows_nomad(config, directory):
     return go_program(debian_source(directory / "debian"), directory, "./cmd/prometheus")
 
 
+@pytest.mark.skipif("NL_LONG" not in os.environ, reason="takes minutes: NL_LONG=1")
 def test_discovers_and_scrapes_a_service(found, tmp_path):
     agent, services = found
     port = free_port()
