@@ -454,6 +454,24 @@ TEST_F(ProxyTest, ForwardsAStreamBeforeItsEnd) {
     EXPECT_EQ(client.read(4), "done");
 }
 
+TEST_F(ProxyTest, StreamsToAiohttpAlthoughItIsPython) {
+    Instance web([](Wire& wire) {
+        wire.read_to("ping\r\n");
+        wire.send(
+            "HTTP/1.1 200 OK\r\nServer: Python/3.12 aiohttp/3.9\r\nConnection: close\r\n"
+            "Content-Length: 4\r\n\r\npong"
+        );
+    });
+    start();
+    publish({web.port()});
+    // The first response identifies the server.
+    for (int request = 0; request < 2; ++request) {
+        Wire client = Wire::to(http());
+        client.send(fmt::format("{}\r\n4\r\nping\r\n", kChunkedPost));
+        EXPECT_THAT(client.read_to("pong"), EndsWith("pong"));
+    }
+}
+
 TEST_F(ProxyTest, NeverSendsChunksToAServerThatCannotReadThem) {
     Instance web([](Wire& wire) { wire.send("HTTP/1.0 200 OK\r\n\r\n" + wire.read_message()); });
     start();
