@@ -126,6 +126,13 @@ Result<WallTime> prepare_recovery(
         {"hot_standby", "off"},
         // This retains the new timeline's log until the archiver has created its slot.
         {"wal_keep_size", "256MB"},
+        // A primary ignores these, so its configuration may have them from an earlier recovery.
+        {"recovery_min_apply_delay", "0"},
+        {"recovery_target", ""},
+        {"recovery_target_lsn", ""},
+        {"recovery_target_name", ""},
+        {"recovery_target_time", ""},
+        {"recovery_target_xid", ""},
     };
     if (plan.stops_at_backup || (reader.has_passed_target() && reader.stop_position() == 0)) {
         settings.emplace_back("recovery_target", "immediate");

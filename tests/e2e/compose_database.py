@@ -56,7 +56,8 @@ SETTINGS = {
 FILES = {
     ".env": "DB_USER=app\n",
     "role": "app",
-    "shop.conf": f"{SETTING}\nlisten_addresses = '*'\n",
+    # A primary ignores the settings for recovery, and so must a restore.
+    "shop.conf": f"{SETTING}\nlisten_addresses = '*'\nrecovery_target = immediate\nrecovery_min_apply_delay = 1h\n",
     "include.sh": "echo \"include '/etc/shop.conf'\" >> $PGDATA/postgresql.conf\n",
     "alter.sql": f"alter system set {SETTING};\n",
 }

@@ -122,11 +122,13 @@ server() {
     -c archive_mode=off -c archive_cleanup_command= -c max_logical_replication_workers=0 \
     -c synchronous_standby_names= -c wal_keep_size=256MB -c restart_after_crash=off \
     -c statement_timeout=0 -c default_transaction_read_only=off -c logging_collector=off \
-    -c log_destination=stderr -c log_line_prefix= -c log_min_messages=warning -c lc_messages=C $single
+    -c log_destination=stderr -c log_line_prefix= -c log_min_messages=warning -c lc_messages=C \
+    -c lock_timeout=0 $if_supported $single
 }
-single=
+single= if_supported=
 has_configuration() { server -C port > /dev/null 2> "$log"; }
 has_configuration || settings=
+! server -C transaction_timeout > /dev/null 2>&1 || if_supported='-c transaction_timeout=0'
 first_fatal() {
   grep -E '(FATAL|PANIC): |terminated by signal' "$log" | grep -v 'the database system is' | head -n 1
 }
@@ -140,6 +142,11 @@ start() {
 }
 explain_exit() {
   fatal=$(first_fatal)
+  library=$(printf %s "$fatal" | sed -n 's/.*could not access file "\(.*\)".*/\1/p')
+  if [ -n "$library" ] && grep -hs '^[^#]*_libraries' "$data"/*.conf | grep -qF -e "$library"; then
+    printf '%.400s\n' "$fatal"
+    return
+  fi
   case $fatal in
     '') obstacle="PostgreSQL exited: $(tail -n 1 "$log")" ;;
     *'Permission denied'* | *'wrong ownership'* | *'shared memory'* | *semaphores* | \

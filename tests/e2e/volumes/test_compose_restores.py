@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from backup_support import TIMEOUT
-from compose_database import AMPLE_MEGABYTES, LAYOUTS, ROLES, SETTINGS, VOLUME, DatabaseMachine, Shop
+from compose_database import AMPLE_MEGABYTES, LAYOUTS, ROLES, SETTING, SETTINGS, VOLUME, DatabaseMachine, Shop
 from harness import BINARY, POLL, earlier_release, until
 from postgres_support import IS_USABLE
 from private_network import long_test
@@ -177,6 +177,17 @@ def test_a_check_that_cannot_run_blocks_nothing_and_keeps_the_old_files():
         break_image(machine)
         said = machine.nomad("volume", "restore", "-replace", VOLUME)
         assert "the helper task did not start" in said and len(list(kept.parent.iterdir())) == 2, said
+
+
+@long_test
+def test_the_check_ignores_the_jobs_timeouts_but_not_a_broken_setting_of_the_backup():
+    with Shop(LAYOUTS["root"], ROLES[".env"], {"command": ["-c", SETTING, "-c", "transaction_timeout=1h"]}) as shop:
+        machine = DatabaseMachine(shop).install_server().deploy().archive()
+        machine.nomad("volume", "backup", "-test", "-check", 'test "$(psql -XAt -d postgres -c "show transaction_timeout")" = 0', VOLUME)
+        machine.sql("alter system set shared_preload_libraries = 'a,b'")
+        machine.nomad("volume", "backup", VOLUME)
+        machine.sql("alter system reset shared_preload_libraries", "insert into orders default values")
+        assert "could not access file" in machine.restore_in_place(code=1) and machine.sql("select count(*) from orders") == "1"
 
 
 def report_low_memory(machine):
