@@ -275,10 +275,12 @@ private:
         return made;
     }
 
-    /// A current dump makes a backup usable, whatever the state of the other files.
+    /// A current dump makes a backup usable, whatever the state of the other files. The user's
+    /// `before` command may write one under any name.
     bool has_only_live_postgres(const std::string& volume) const {
         const auto data = PostgresDirectory::find(volume);
-        return data && data->is_in_use() && !has_fresh_dump(volume, "dump.sql", started_);
+        return data && data->is_in_use() && permit_.order.plan.before.empty() &&
+               !has_fresh_dump(volume, "dump.sql", started_);
     }
 
     /// An inconsistent backup is better than none, so it is the fallback, with a warning.
