@@ -16,6 +16,7 @@
 #include "expr/capture_adapter.h"
 #include "io/files.h"
 #include "model/anonymous_volumes.h"
+#include "wire/value_json.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -248,11 +249,18 @@ Result<std::string> find_missing_input(
 }
 
 /// Configurations such as nginx's name its address, which the private network does not serve.
-bool names_docker_resolver(const std::string& directory) {
-    return expr::contains_match(
-        detect::source_text(source_tree_of(directory), "conf|cfg|template|ya?ml|env|sh"),
-        R"(\b127\.0\.0\.11\b)"
-    );
+bool names_docker_resolver(std::string_view text) {
+    return expr::contains_match(text, R"((?m)^[^#\n]*\b127\.0\.0\.11\b)");
+}
+
+bool has_docker_resolver(Doc job) {
+    return std::ranges::any_of(tasks_of_job(job), [](Doc task) {
+        return names_docker_resolver(wire::write_json(task["Env"].value())) ||
+               names_docker_resolver(wire::write_json(task["Config"].value())) ||
+               std::ranges::any_of(task["Templates"].list(), [](Doc file) {
+                   return names_docker_resolver(file["EmbeddedTmpl"].text());
+               });
+    });
 }
 
 /// Docker would mount an empty directory in place of a file that is not committed.
@@ -349,9 +357,13 @@ Result<void> convert_compose_project(
         options.separates_services =
             is_deployed ? network["Mode"].text() == "bridge" : options.has_private_network;
     }
-    const bool names_resolver = options.separates_services && names_docker_resolver(directory);
+    const bool names_resolver = options.separates_services &&
+                                names_docker_resolver(detect::source_text(
+                                    source_tree_of(directory), "conf|cfg|template|ya?ml|env|sh"
+                                ));
     const bool keeps_docker_resolver = names_resolver && !is_deployed;
-    project.lacks_docker_resolver = names_resolver && is_deployed;
+    project.lacks_docker_resolver =
+        names_resolver && is_deployed && !has_docker_resolver(project.registered);
     options.separates_services = options.separates_services && !keeps_docker_resolver;
     auto converted = run_conversion(context, directory, name, options, project);
     if (converted && keeps_docker_resolver) {

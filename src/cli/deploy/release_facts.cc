@@ -39,7 +39,9 @@ bool has_changed_since(const std::string& path, std::int64_t unix_ns) {
     for (std::size_t count = 0;
          !error && at != std::filesystem::end(at) && count < kMountedFilesCheckedMax;
          at.increment(error), ++count) {
-        if (is_newer(at->path())) {
+        if (at->path().filename() == ".git") {
+            at.disable_recursion_pending();
+        } else if (is_newer(at->path())) {
             return true;
         }
     }

@@ -75,6 +75,17 @@ def test_a_migration_runs_once_in_each_release_also_on_a_full_node(project):
 
 
 @long_test
+def test_an_unchanged_service_is_watched_after_a_migration(project):
+    project.write(MIGRATIONS | {"migrations/.git/index": ""}, migrate=MIGRATE, web=WEB)
+    project.deploy()
+    write(project.directory, {"migrations/.git/index": "staged"})
+    assert "Nothing has changed" in project.deploy()
+    write(project.directory, {"migrations/2": "orders\n"})
+    seconds = float(re.search(r"healthy after ([\d.]+) s", project.deploy())[1])
+    (web,) = [one for one in project.site.server.api(f"/v1/job/{project.job}")["TaskGroups"] if one["Name"] == "web"]
+    assert seconds >= web["Update"]["MinHealthyTime"] / 1e9
+
+
 def test_dependents_restart_if_they_ask_for_it(project):
     others = {name: {"image": "local/app:1", "depends_on": {"db": {"condition": "service_started", "restart": name == "pool"}}} for name in ("pool", "worker")}
     project.write(db=DB, **others)
@@ -107,6 +118,8 @@ def test_the_remedy_for_the_resolver_keeps_the_data(project):
     project.write(db=DB, proxy={"image": "local/app:1"})
     project.deploy()
     project.inside("db", "echo row > /rows/table")
+    write(project.directory, {"nginx.conf": "# resolver 127.0.0.11;"})
+    project.deploy()
     project.write({"nginx.conf": "resolver 127.0.0.11;"}, db=DB, proxy={"image": "local/app:1", "volumes": ["./nginx.conf:/nginx.conf:ro"]})
     assert "-spread=false" in project.deploy(code=1)
     project.deploy("-spread=false")
