@@ -3,6 +3,7 @@
 #include "base/letters.h"
 #include "jobspec/admit.h"
 #include "jobspec/shape.h"
+#include "model/job/published_delay.h"
 
 #include <algorithm>
 
@@ -280,8 +281,6 @@ void default_weights(Affinities& list) {
     }
 }
 
-/// Requests under way end, and no new one comes any more, before the instance does.
-constexpr Duration kPublishedDelay = seconds(2);
 
 bool is_published(const std::vector<model::ServiceSpec>& services) {
     return std::ranges::any_of(services, [](const auto& one) { return !one.publish.empty(); });
@@ -318,7 +317,7 @@ void canonicalize_task(TaskSpec& task, const TaskGroupSpec& group, const JobSpec
         }
     }
     if (is_published(task.services) && task.shutdown_delay == Duration{}) {
-        task.shutdown_delay = kPublishedDelay;
+        task.shutdown_delay = model::kPublishedDelay;
     }
     const std::string name = *job.name + "-" + *group.name + "-" + task.name;
     for (auto& service : task.services) {
@@ -414,7 +413,7 @@ void canonicalize_group(TaskGroupSpec& group, const JobSpec& job) {
         canonicalize_task(task, group, job);
     }
     if (is_published(group.services)) {
-        fill(group.shutdown_delay, kPublishedDelay);
+        fill(group.shutdown_delay, model::kPublishedDelay);
     }
     const std::string name = *job.name + "-" + *group.name;
     for (auto& service : group.services) {

@@ -8,6 +8,7 @@
 #include "model/allocation/task_event_words.h"
 #include "model/csi_use.h"
 #include "model/job/change_modes.h"
+#include "model/job/published_delay.h"
 #include "model/runs/steps.h"
 
 #include <algorithm>
@@ -597,7 +598,10 @@ void AllocRunner::sync_services(RunnerContext& c) {
     const bool group_wanted = any_main || (services_.offers("") && !every(Role::Main, is_dead));
     // Other jobs' templates follow the registrations. As in Nomad, a restart withdraws those of the
     // group only for a shutdown delay that the job sets.
-    const bool is_withdrawn = restart_.withholds("") && !restart_.scope.skip_delay &&
+    const bool has_default_delay =
+        group_->shutdown_delay == model::kPublishedDelay &&
+        std::ranges::any_of(group_->services, [](const auto& one) { return !one.publish.empty(); });
+    const bool is_withdrawn = restart_.withholds("") && !restart_.scope.skip_delay && !has_default_delay &&
                               group_->shutdown_delay.value_or(Duration{}) > Duration{};
     const bool is_suspended = is_group_restarting();
     const bool is_offered = (group_wanted || (is_suspended && restart_.had_group_services)) &&
