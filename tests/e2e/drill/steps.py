@@ -281,7 +281,7 @@ def upgrade(drill):
 @step(0)
 def upgrade_and_roll_back(drill):
     def versions():
-        return {one["Version"] for one in drill.terminal().get("/v1/nodes")}
+        return {drill.terminal().get(f"/v1/node/{one['ID']}")["Attributes"].get("nomad_lite.version") for one in drill.terminal().get("/v1/nodes")}
 
     before = versions()
     upgrade(drill)
