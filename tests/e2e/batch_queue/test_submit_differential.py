@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from batch_queue.test_job_submit import submit
-from harness import Cluster
+from harness import Cluster, until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("parallel"), reason="needs root and GNU parallel")
 
@@ -85,10 +85,13 @@ def test_the_results_equal_those_of_gnu_parallel(agent, tmp_path, seed, conditio
     project.write_script(1, buffered_mb=size * (condition == "memory"), scratch_mb=size * (condition == "disk"))
     if condition == "disk":
         resize_disk(shutil.disk_usage(agent.disk).used + project.random.randint(1, 40) * MEGABYTE)
-    try:
-        job = run(*array, may_fail=condition in ("memory", "disk"))
-    finally:
+        job = submit(agent, *array, cwd=project.directory).stdout.strip()
+        # A node gets no further items once it has noticed its full disk.
+        until("a failure", lambda: agent.api().get(f"/v1/job/{job}/items")["Failed"] or "nearly full" in agent.cli("top", "-once").stdout)
         resize_disk("4g")
+        run("-attach", job, may_fail=True)
+    else:
+        job = run(*array, may_fail=condition == "memory")
     if condition == "rerun":
         project.write_script(2)
         job = submit(agent, *array, cwd=project.directory).stdout.strip()

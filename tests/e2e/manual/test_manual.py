@@ -216,7 +216,9 @@ def installed_with(settings):
 RUNS = {
     "README.md": {
         # ./run installs packages and starts the agent, but does not build.
-        "before": MACHINE + f"""mkdir -p build/fast/bin build/node tools; touch build/node/installed
+        "before": f"""mkdir dpkg; mount --bind /var/lib/dpkg dpkg; export DPKG_ADMINDIR=$PWD/dpkg
+{MACHINE}
+mkdir -p build/fast/bin build/node tools; touch build/node/installed
 ln -s {BINARY} build/fast/bin/nomad-lite; ln -s {ROOT}/run {ROOT}/examples .; cp {ROOT}/tools/setup tools; ln -s /bin/true tools/cmake
 . {E2E}/manual/minimal_debian.sh
 exec 8< <(PATH=$PWD/tools:$PATH exec ./run)
