@@ -15,7 +15,7 @@ ln -sf false /usr/bin/dpkg-query
 cat > /usr/bin/apt-get << END
 #!/bin/bash
 $(declare -f programs_of)
-for program in \$(programs_of -- "\$@"); do [ -e \$program -o -L \$program ] || cp -a \$ALL_PROGRAMS\$program \$program; done
+for program in \$(programs_of \${@##-*}); do [ -e \$program -o -L \$program ] || cp -a \$ALL_PROGRAMS\$program \$program; done
 END
 chmod +x /usr/bin/apt-get
 PATH=/usr/sbin:/usr/bin

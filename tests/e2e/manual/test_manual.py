@@ -225,9 +225,10 @@ exec 8< <(PATH=$PWD/tools:$PATH exec ./run)
 script=$!
 grep -m 1 'Press Ctrl-C' <&8
 """,
-        "after": """nomad-lite job submit -print true | grep 'driver *= "exec"'
+        "after": """file=$(nomad-lite job submit -print true)
 apt-get install curl
 url=$(nomad-lite deploy 2> /dev/null); page=$(curl -sf $url); kill $script; cat <&8; curl -s $url && exit 1; echo $page
+grep 'driver *= "exec"' <<< $file
 """,
     },
     "docs/tutorials/installing.md": {"before": MACHINE + DOWNLOADED, "after": "nomad-lite node status -self"},
