@@ -42,7 +42,13 @@ ResultCollector::ResultCollector(const Context& context, Api& api, Doc job, std:
       job_(job["ID"].text()),
       group_(job["TaskGroups"].at(0)),
       directory_(std::move(directory)),
-      record_(context.env(), job) {}
+      record_(context.env(), job) {
+    for (const Value& files : record_.read()) {
+        for (const Doc file : Doc(files).list()) {
+            downloaded_[{attempt_of(file).second, result_name(file)}] = file["SHA256"].text();
+        }
+    }
+}
 
 ResultCollector::Attempt ResultCollector::attempt_of(Doc file) {
     return {
@@ -119,6 +125,29 @@ Result<void> ResultCollector::note_omitted_links(Doc file) {
     return {};
 }
 
+Result<void> ResultCollector::keep_edited(std::int64_t index, Doc file, const std::string& path) {
+    const auto earlier = downloaded_.extract({index, result_name(file)});
+    if (earlier.empty() ||
+        drivers::sha256_of_file(path).value_or(earlier.mapped()) == earlier.mapped()) {
+        return {};
+    }
+    // The name is hidden, so that the user's patterns do not take the file for a result.
+    std::filesystem::path kept(path);
+    kept.replace_filename(
+        fmt::format(".{}.edited-{}", kept.filename().string(), context_.env().now().unix_ns)
+    );
+    std::error_code error;
+    std::filesystem::rename(path, kept, error);
+    if (error) {
+        downloaded_[earlier.key()] = earlier.mapped();
+        return failure("cannot move the edited {} aside: {}", path, error.message());
+    }
+    context_.ui().warn(fmt::format(
+        "{} was edited after its download. That version is now {}.", path, kept.string()
+    ));
+    return {};
+}
+
 Result<StringMap> ResultCollector::read_checksums(const Value::List& files) {
     StringMap out;
     for (const Doc file : files) {
@@ -148,6 +177,7 @@ Result<void> ResultCollector::download(
         }
         const std::string path = path_of(index, result_name(file));
         if (!keeps_existing || drivers::sha256_of_file(path) != checksums[file["Name"].text()]) {
+            NL_TRY_VOID(keep_edited(index, file, path));
             NL_TRY_VOID(download_output(api_, job_, file, path));
             written_.insert(path);
         }

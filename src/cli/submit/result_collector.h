@@ -42,6 +42,8 @@ private:
     Result<void> claim_paths(std::int64_t index, const Value::List& files);
     std::string path_of(std::int64_t index, const std::string& name) const;
     Result<void> note_omitted_links(Doc file);
+    /// Moves a result aside that has changed since its download.
+    Result<void> keep_edited(std::int64_t index, Doc file, const std::string& path);
     /// Returns the SHA-256 of each of an item's results, by its stored name.
     Result<StringMap> read_checksums(const Value::List& files);
     Result<void> download(std::int64_t index, const Value::List& files, bool keeps_existing);
@@ -57,6 +59,8 @@ private:
     const Doc group_;
     const std::string directory_;
     DownloadRecord record_;
+    /// The checksum of each result that an earlier command has downloaded, by item and name.
+    std::map<std::pair<std::int64_t, std::string>, std::string> downloaded_;
     WallTime next_poll_;
     /// The indexes of the items that return each file name.
     std::map<std::string, std::set<std::int64_t>> producers_;

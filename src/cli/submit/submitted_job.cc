@@ -348,7 +348,8 @@ private:
 Result<void> discard_lost_results(const Context& context, Api& api, const SubmittedJob& submitted) {
     const Doc job(submitted.job);
     const Doc group = job["TaskGroups"].at(0);
-    if (group["Output"].list().empty()) {
+    // Only a command that downloads the results knows where they are, and may read them.
+    if (group["Output"].list().empty() || !context.on("wait")) {
         return {};
     }
     const std::string id = job["ID"].text();

@@ -37,9 +37,9 @@ StringMap image_fetch_options(const TaskHookContext& c, const env::FetchArtifact
     }
     if (is_array) {
         out["discard"] = "true";
-        // A container engine may not see the agent's mounts.
-        const bool sees_mounts = c.task.driver == "exec" || c.task.driver == "raw_exec";
-        if (sees_mounts && fetch.destination == "local/" && fetch.source.contains("@sha256:")) {
+        // A container engine may not see the agent's mounts, and a command without isolation may
+        // rename or link the node's files into its directory, which needs one file system.
+        if (c.task.driver == "exec" && fetch.destination == "local/" && fetch.source.contains("@sha256:")) {
             out["overlay"] = "true";
         }
     }

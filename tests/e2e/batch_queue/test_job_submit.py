@@ -208,6 +208,7 @@ def test_resuming_replaces_a_local_result_of_the_same_size(agent, tmp_path):
     write(tmp_path, {"good.in.out": "stale"})
     submit(agent, *advised(done.stderr, "-resume"), cwd=tmp_path)
     assert (tmp_path / "good.in.out").read_text() == "right"
+    assert [one.read_text() for one in tmp_path.glob(".good.in.out.edited-*")] == ["stale"]
 
 
 @pytest.mark.parametrize("size", [1 << 19, 1 << 20], ids=["copy", "overlay"])
@@ -220,11 +221,16 @@ def test_a_finished_item_keeps_only_what_it_wrote(agent, tmp_path, size):
     until("the upload to be deleted", lambda: {one.name for one in local.rglob("*") if one.is_file()} == {"edited", "there", "new"})
 
 
-@pytest.mark.parametrize("driver", ["exec", "raw_exec"])
-def test_items_share_an_upload_but_not_their_writes(agent, tmp_path, driver):
+def test_an_item_without_isolation_can_link_files_into_its_directory(agent, tmp_path):
+    write(tmp_path, {"a.in": "x" * (1 << 20)})
+    done = submit(agent, "-wait", "-driver", "raw_exec", "-upload", ".", "-each", "*.in", "cp {} ../tmp/x && ln ../tmp/x .", cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+
+
+def test_items_share_an_upload_but_not_their_writes(agent, tmp_path):
     write(tmp_path, {"a.in": "", "b.in": "", "c.in": "", "large": "x" * (1 << 20), "data/notes": "", "doomed": ""})
     line = "rm doomed && echo {} >> data/notes && perl -e 'rename qw(data), qw(moved) or die' && (stat -c %i.%z large; cat moved/notes) > {}.out"
-    done = submit(agent, "-wait", "-driver", driver, "-upload", ".", "-each", "*.in", "-collect", "*.out", line, cwd=tmp_path)
+    done = submit(agent, "-wait", "-upload", ".", "-each", "*.in", "-collect", "*.out", line, cwd=tmp_path)
     assert done.returncode == 0, done.stderr
     results = [one.read_text().splitlines() for one in sorted(tmp_path.glob("*.out"))]
     assert results == [[results[0][0], name] for name in ("a.in", "b.in", "c.in")]
@@ -234,15 +240,16 @@ def test_a_shared_upload_outlasts_the_agent_and_a_reboot(tmp_path):
     write(tmp_path, {"work/a.in": "", "work/large": "x" * (1 << 20)})
     with Cluster() as cluster:
         agent = cluster.ready()
-        line = f"echo $$ >> {{}}; until [ -e {tmp_path}/go ]; do sleep 0.1; done; (wc -l < {{}}; wc -c < large) > result"
-        text = submit(agent, "-print", "-driver", "raw_exec", "-upload", "work", "-each", "*.in", "-collect", "result", line, cwd=tmp_path).stdout
+        line = "echo start >> {}; until [ -e /alloc/go ]; do sleep 0.1; done; (wc -l < {}; wc -c < large) > result"
+        text = submit(agent, "-print", "-upload", "work", "-each", "*.in", "-collect", "result", line, cwd=tmp_path).stdout
         agent.cli("job", "run", "-detach", "-", input=re.sub(r"attempts = 0", 'attempts = 1\ndelay = "1s"', text, count=1))
         root = Path(agent.data_dir, "alloc")
-        (pid,) = until("the item to start", lambda: [int(word) for one in root.glob("*/run/local/a.in") for word in one.read_text().split()])
+        until("the item to start", lambda: any(one.read_text() for one in root.glob("*/run/local/a.in")))
+        (pid,) = Path(agent.data_dir).glob("client/**/bundles/*/pid")
         agent.kill()
-        os.kill(pid, signal.SIGKILL)
-        subprocess.run(["umount", "--lazy", *root.glob("*/run/local"), root / ".secrets"], check=True)
-        (tmp_path / "go").touch()
+        os.kill(int(pid.read_text()), signal.SIGKILL)
+        subprocess.run(["umount", "--lazy", *root.glob("*/run/local"), *root.glob("*/run/secrets"), root / ".secrets"], check=True)
+        (next(root.glob("*/alloc")) / "go").touch()
         agent.start()
         done = submit(agent, "-attach", re.search(r'job "(.*)"', text)[1], cwd=tmp_path)
         assert done.returncode == 0 and (tmp_path / "result").read_text().split() == ["2", str(1 << 20)], done.stderr
