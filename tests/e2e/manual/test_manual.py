@@ -228,7 +228,7 @@ grep -m 1 'Press Ctrl-C' <&8
         "after": """file=$(nomad-lite job submit -print true)
 apt-get install curl
 url=$(nomad-lite deploy 2> /dev/null); page=$(curl -sf $url); kill $script; cat <&8; curl -s $url && exit 1; echo $page
-grep 'driver *= "exec"' <<< $file
+grep -q 'driver *= "exec"' <<< $file
 """,
     },
     "docs/tutorials/installing.md": {"before": MACHINE + DOWNLOADED, "after": "nomad-lite node status -self"},
