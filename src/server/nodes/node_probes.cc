@@ -148,8 +148,9 @@ bool NodeProbes::machine_is_silent(const Uuid& node, Instant now) {
 void NodeProbes::mark_silent(const Uuid& node, Instant now) {
     nodes_.at(node).phase = Phase::Silent;
     Backoff& backoff = backoffs_[node];
-    backoff.pause = std::clamp(backoff.pause * 2, kSilenceBackoffMin, kSilenceBackoffMax);
+    // The first silence causes no pause: its spares may be cancelled just before the machine dies.
     backoff.until = now + backoff.pause;
+    backoff.pause = std::clamp(backoff.pause * 2, kSilenceBackoffMin, kSilenceBackoffMax);
 }
 
 std::vector<Uuid> NodeProbes::take_returned() {

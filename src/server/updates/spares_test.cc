@@ -87,6 +87,9 @@ TEST_F(SpareInstances, IsCancelledWhenTheNodeReturns) {
     cluster.wake(cluster.node_of(first));
     cluster.advance(seconds(15));
     EXPECT_THAT(cluster.live("web"), ElementsAre(first));
+    cluster.silence(cluster.node_of(first));
+    cluster.advance(seconds(4));
+    EXPECT_EQ(allocations(), 3) << "the next silence gets a spare too";
 }
 
 TEST_F(SpareInstances, OutlastsAnElectionWhileTheNodeIsSilent) {
@@ -197,7 +200,7 @@ TEST_F(SpareInstances, AFlappingNodeBacksOff) {
         }
         reports += probes.take_silent(3, now).size();
     }
-    EXPECT_EQ(reports, 4U);
+    EXPECT_EQ(reports, 5U);
 }
 
 }  // namespace
