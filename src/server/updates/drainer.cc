@@ -33,6 +33,15 @@ bool is_system(const model::Job& job) {
     return job.type == "system" || job.type == "sysbatch";
 }
 
+Duration time_to_drain(const model::TaskGroup& group) {
+    constexpr Duration kMargin = seconds(10);
+    Duration out = kMargin + group.shutdown_delay.value_or(Duration{});
+    for (const model::Task& task : group.tasks) {
+        out = out + task.shutdown_delay + task.kill_timeout;
+    }
+    return out;
+}
+
 bool asked_to_migrate(const state::AllocView& alloc) {
     return alloc.details().desired_transition.migrate.value_or(false);
 }
@@ -155,7 +164,7 @@ public:
             }
         }
         const bool others = !ordinary.empty();
-        for (const state::AllocView& alloc : forced ? ordinary : next_to_leave(ordinary)) {
+        for (const state::AllocView& alloc : forced ? ordinary : next_to_leave(ordinary, *node.drain_strategy)) {
             move_in_turn(alloc, forced);
         }
         if (!others || forced) {
@@ -183,15 +192,19 @@ public:
 
 private:
     /// Leaves out the services that cannot move, such as a database with its volume, for as long
-    /// as the drain waits for anything else of this node.
-    std::vector<state::AllocView> next_to_leave(const std::vector<state::AllocView>& allocs) {
+    /// as the drain waits for anything else of this node. They still end before the deadline, which
+    /// also stops the system jobs, and perhaps the machine.
+    std::vector<state::AllocView> next_to_leave(
+        const std::vector<state::AllocView>& allocs, const model::DrainStrategy& strategy
+    ) {
         std::map<GroupKey, std::vector<state::AllocView>> groups;
         for (const state::AllocView& alloc : allocs) {
             groups[{alloc.namespace_(), alloc.job_id(), alloc.task_group()}].push_back(alloc);
         }
         std::vector<state::AllocView> first;
         for (const auto& [key, members] : groups) {
-            if (groups.size() > 1 && !stops_last(members)) {
+            const bool is_due = is_forced(strategy, wall_ + time_to_drain(members.front().group()));
+            if (groups.size() > 1 && (is_due || !stops_last(members))) {
                 first.insert(first.end(), members.begin(), members.end());
             }
         }

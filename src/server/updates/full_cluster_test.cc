@@ -164,6 +164,20 @@ TEST_P(FullCluster, ADrainStopsWhatCannotMoveLast) {
     EXPECT_FALSE(node(drained).drain_strategy);
 }
 
+TEST_P(FullCluster, WhatCannotMoveHasTimeToStopBeforeTheDeadline) {
+    add_node();
+    fill_node();
+    const Uuid drained = add_node(16'000);
+    model::Job database = sched::testing::make_job("db", "service", 1);
+    database.task_groups[0].tasks[0].resources->cpu = 9000;
+    database.task_groups[0].tasks[0].kill_timeout = seconds(30);
+    cluster.run_job(database);
+    deploy();
+    admin.drain(drained, minutes(2));
+    cluster.advance(seconds(90));
+    EXPECT_THAT(cluster.live("db"), IsEmpty());
+}
+
 TEST_P(FullCluster, ACancelledDrainStopsNothingLater) {
     add_node();
     fill_node();
