@@ -596,14 +596,18 @@ void AllocRunner::sync_services(RunnerContext& c) {
     // Once offered, the group's services stay while a single main task is being restarted.
     const auto is_dead = [](const TaskRunner& runner) { return runner.dead() || runner.rests(); };
     const bool group_wanted = any_main || (services_.offers("") && !every(Role::Main, is_dead));
-    // Other jobs' templates follow the registrations. As in Nomad, a restart withdraws those of the
+    // Other jobs' templates follow the registrations. A restart withdraws those of the
     // group only for a shutdown delay that the job sets.
     const bool has_default_delay =
         group_->shutdown_delay == model::kPublishedDelay &&
         std::ranges::any_of(group_->services, [](const auto& one) { return !one.publish.empty(); });
-    const bool is_withdrawn = restart_.withholds("") && !restart_.scope.skip_delay && !has_default_delay &&
-                              group_->shutdown_delay.value_or(Duration{}) > Duration{};
+    const bool has_delay = !has_default_delay && group_->shutdown_delay.value_or(Duration{}) > Duration{};
+    // Readers can use another instance while a task waits out its own delay.
+    const bool has_task_delay =
+        (group_->count > 1 || alloc_->job->type == "system") &&
+        std::ranges::any_of(group_->tasks, [](const auto& task) { return task.shutdown_delay > Duration{}; });
     const bool is_suspended = is_group_restarting();
+    const bool is_withdrawn = is_suspended && !restart_.scope.skip_delay && (has_delay || has_task_delay);
     const bool is_offered = (group_wanted || (is_suspended && restart_.had_group_services)) &&
                             may_offer && !is_withdrawn;
     offer({"", group_->services, is_offered, 1, is_suspended}, first, {}, [&] {
