@@ -327,6 +327,14 @@ private:
                 return true;
             }
         }
+        if (newest.is_null() && !(change_.path + "/").starts_with("nomad/jobs/" + id_ + "/")) {
+            if (!std::exchange(is_down_, true)) {
+                context_.ui().warn(
+                    fmt::format("Job \"{}\" also reads the variable, but has not been placed.", id_)
+                );
+            }
+            return true;
+        }
         if (is_live(newest) && !first_failure(newest)) {
             return false;
         }
@@ -427,7 +435,8 @@ bool names_variable(Doc job, const std::string& path) {
     for (const Doc group : job["TaskGroups"].list()) {
         for (const Doc task : group["Tasks"].list()) {
             if (std::ranges::any_of(task["Templates"].list(), [&](Doc file) {
-                    return file["EmbeddedTmpl"].text().contains(quoted);
+                    const std::string text = file["EmbeddedTmpl"].text();
+                    return text.contains(quoted) || text.contains("`" + path + "`");
                 })) {
                 return true;
             }
