@@ -602,12 +602,11 @@ void AllocRunner::sync_services(RunnerContext& c) {
         group_->shutdown_delay == model::kPublishedDelay &&
         std::ranges::any_of(group_->services, [](const auto& one) { return !one.publish.empty(); });
     const bool has_delay = !has_default_delay && group_->shutdown_delay.value_or(Duration{}) > Duration{};
-    // Readers can use another instance while a task waits out its own delay.
-    const bool has_task_delay =
-        (group_->count > 1 || alloc_->job->type == "system") &&
-        std::ranges::any_of(group_->tasks, [](const auto& task) { return task.shutdown_delay > Duration{}; });
     const bool is_suspended = is_group_restarting();
-    const bool is_withdrawn = is_suspended && !restart_.scope.skip_delay && (has_delay || has_task_delay);
+    // Readers that have another instance to use need this one back only when it runs again.
+    const bool has_other_instances = group_->count > 1 || alloc_->job->type == "system";
+    const bool is_withdrawn = has_delay && !restart_.scope.skip_delay &&
+                              (has_other_instances ? is_suspended : restart_.withholds(""));
     const bool is_offered = (group_wanted || (is_suspended && restart_.had_group_services)) &&
                             may_offer && !is_withdrawn;
     offer({"", group_->services, is_offered, 1, is_suspended}, first, {}, [&] {
