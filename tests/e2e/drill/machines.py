@@ -4,6 +4,7 @@ import contextlib
 import glob
 import os
 import shutil
+import signal
 import subprocess
 import threading
 from pathlib import Path
@@ -131,7 +132,8 @@ class Computer(Machine):
         for service in ("agent", "docker"):
             self.disable(service)
         before = set(self.run("ps", "-o", "pid=,comm=", "--ppid", "1").splitlines())
-        self.sh("kill -USR1 1", check=False)
+        # A sender inside the machine could be stopped with the others, which stops its nsenter for good.
+        os.kill(int(self.init), signal.SIGUSR1)
         return lambda: before & set(self.run("ps", "-o", "pid=,comm=", "--ppid", "1", code=None).splitlines())
 
     def set_address(self, address):
