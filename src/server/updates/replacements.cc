@@ -106,7 +106,12 @@ private:
             return {Kind::Cancel};
         }
         if (has_next) {
-            return judge(old, *next, trial);
+            // A spare serves as soon as it runs, so nothing is lost by waiting for a node that
+            // needs some seconds to reconnect after a short fault.
+            constexpr Duration kSpareTakesOverAfter = seconds(10);
+            const ReplacementStep step = judge(old, *next, trial);
+            const bool is_early = is_spare && now_ - trial.since < kSpareTakesOverAfter;
+            return step.kind == Kind::Succeed && is_early ? ReplacementStep{} : step;
         }
         if (is_spare) {
             return {};

@@ -81,9 +81,10 @@ TEST_F(SpareInstances, AGroupWithoutTheSettingWaitsUntilItsNodeIsDown) {
 }
 
 TEST_F(SpareInstances, IsCancelledWhenTheNodeReturns) {
+    group().migrate->min_healthy_time = seconds(1);
     const Uuid first = deploy();
     cluster.silence(cluster.node_of(first));
-    cluster.advance(seconds(4));
+    cluster.advance(seconds(9));
     cluster.wake(cluster.node_of(first));
     cluster.advance(seconds(15));
     EXPECT_THAT(cluster.live("web"), ElementsAre(first));
