@@ -3,7 +3,11 @@
 #include "backup/volume_copy.h"
 #include "base/strings.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <utility>
 
 namespace nl::backup {
@@ -148,6 +152,23 @@ Result<WallTime> prepare_recovery(
     NL_TRY_VOID(add_postgres_settings(data, lines));
     NL_TRY_VOID(data.files.write("recovery.signal", ""));
     return reader.last_commit();
+}
+
+Result<void> link_pending_wal(const PostgresDirectory& data) {
+    const auto from = data.files.subdirectory(kRecoveryWalDirectory);
+    const auto to = data.files.subdirectory("pg_wal");
+    if (!from || !to) {
+        return {};
+    }
+    NL_TRY(const auto names, from->list());
+    for (const std::string& name : names) {
+        // The backup's own copy stays, and a file system may have no hard links.
+        if (::link((from->path() + "/" + name).c_str(), (to->path() + "/" + name).c_str()) != 0 &&
+            errno == ENOSPC) {
+            return failure("cannot add {} to pg_wal: {}", name, std::strerror(errno));
+        }
+    }
+    return {};
 }
 
 std::int64_t pending_wal_bytes(const PostgresDirectory& data) {

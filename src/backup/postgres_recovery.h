@@ -22,6 +22,10 @@ Result<WallTime> prepare_recovery(
 /// Returns the size of the WAL that prepare_recovery() has added and that is not yet replayed.
 std::int64_t pending_wal_bytes(const PostgresDirectory& data);
 
+/// Links that WAL into pg_wal, where PostgreSQL finds it even if its arguments name another
+/// `restore_command`. Call it if the job's own server will do the recovery.
+Result<void> link_pending_wal(const PostgresDirectory& data);
+
 /// Reads all WAL of `plan` as a restore would. Errors: as above.
 Result<void> verify_wal(WalStore& store, const RecoveryPlan& plan);
 

@@ -195,6 +195,10 @@ private:
         const auto fill_volume = [&](const std::string& into) -> Result<void> {
             NL_TRY_VOID(fill(into, is_same_name));
             NL_TRY_VOID(verify_login(into, is_same_name));
+            if (const auto data = PostgresDirectory::find(into);
+                data && check_.outcome == Outcome::NotRun) {
+                NL_TRY_VOID(link_pending_wal(*data));
+            }
             if (check_.outcome == Outcome::NotRun && !directory.empty) {
                 NL_TRY(keeps_old, can_keep_old_files(into));
             }

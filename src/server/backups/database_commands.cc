@@ -99,7 +99,8 @@ obstacle=
 
 // The copy must not act as the original, so it has no network, archiving or subscriptions. The
 // job's settings come first, so that these override them. If they name a file that the helper
-// lacks, the data directory's own configuration may still do.
+// lacks, or end the server before it reads the data, the data directory's own configuration may
+// still do.
 constexpr std::string_view kScratchServerPrelude = R"sh(
 obstacle="the helper task cannot write to /tmp"
 owner=$(stat -c %u:%g "$data")
@@ -136,7 +137,12 @@ start() {
   rm -f "$data/postmaster.pid"
   server < /dev/null > "$log" 2>&1 &
   until pg_isready -q -d postgres; do
-    kill -0 $! 2> /dev/null || { explain_exit; return 1; }
+    if ! kill -0 $! 2> /dev/null; then
+      [ -r "$settings" ] && ! grep -q 'database system was' "$log" || { explain_exit; return 1; }
+      settings=
+      start
+      return
+    fi
     sleep 0.2
   done
 }

@@ -154,7 +154,7 @@ def test_every_restore_gives_what_the_database_held_at_its_time(seed):
 
 @long_test
 def test_a_check_that_cannot_run_blocks_nothing_and_keeps_the_old_files():
-    with Shop(*ORDINARY) as shop:
+    with Shop(LAYOUTS["root"], ROLES[".env"], {"command": ["-c", SETTING, "-c", "restore_command=false"], "user": "999:999"}) as shop:
         machine = DatabaseMachine(shop).install_server().deploy().archive()
         machine.sql("insert into orders default values")
         report_low_memory(machine)
