@@ -47,7 +47,8 @@ def processes(responses):
 
 def as_the_editor_sends(parsed, registered, source):
     """Runs the web interface's own code, which releases up to 0.3.0 lack."""
-    if tuple(map(int, re.findall(r"\d+", subprocess.check_output([BINARY, "version"], text=True))[:3])) <= (0, 3, 0):
+    version = re.search(r"nomad-lite v(\d+)\.(\d+)\.(\d+)", subprocess.check_output([BINARY, "version"], text=True)).groups()
+    if tuple(map(int, version)) <= (0, 3, 0):
         return parsed
     script = """import { transformWithOxc } from 'vite';
 import { readFileSync } from 'fs';
