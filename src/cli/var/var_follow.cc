@@ -496,7 +496,8 @@ Result<int> follow_variable_change(Context& context, Api& api, const VariableCha
     }
     if (followers.empty()) {
         return skip(
-            "no running service that this token can see reads it with change_mode = \"rollout\""
+            "no running service that this token can see spells out its path in a template with "
+            "change_mode = \"rollout\""
         );
     }
     const WaitOptions options{
