@@ -66,6 +66,17 @@ Result<Plan> plan_release(const Facts& facts) {
     };
     if (!plan.is_new_version) {
         plan.adjustments = facts.registered;
+        for (const ServiceFacts& service : facts.services) {
+            if (service.has_changed_data) {
+                plan.notes.push_back(fmt::format(
+                    "{} does not run again, because the services may have changed its writable "
+                    "mount themselves. To run it, restart all of them: nomad-lite job restart "
+                    "-all-tasks {}",
+                    service.task,
+                    facts.job
+                ));
+            }
+        }
         return plan;
     }
     if (facts.needs_docker_resolver && facts.has_separate_groups) {

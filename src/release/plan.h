@@ -31,6 +31,8 @@ struct ServiceFacts {
     bool is_changed{};
     /// True if a path that it mounts from its node has changed since it last ran.
     bool has_changed_files{};
+    /// The same for a path that the services write to themselves.
+    bool has_changed_data{};
     /// The services that it depends on with `restart: true`.
     std::vector<std::string> restarts_with{};
     /// True if its group has one instance, and a port with a host number.

@@ -48,7 +48,7 @@ bool has_changed_since(const std::string& path, std::int64_t unix_ns) {
     return is_newer(path);
 }
 
-bool has_changed_mounts(const ReleaseCandidate& candidate, Doc old_task) {
+bool has_changed_mounts(const ReleaseCandidate& candidate, Doc old_task, bool of_data) {
     const compose::Import& project = candidate.project.result;
     const std::int64_t last_run =
         parse_integer(old_task["Meta"][model::kReleasedAtMeta].text())
@@ -61,8 +61,8 @@ bool has_changed_mounts(const ReleaseCandidate& candidate, Doc old_task) {
         // What the services write themselves must not restart all of them.
         const bool is_data =
             !project.has_separate_groups && std::ranges::any_of(project.node_paths, writes_there);
-        return mount.service == old_task["Name"].text() && !mount.local.empty() && !is_data &&
-               has_changed_since(mount.path, last_run);
+        return mount.service == old_task["Name"].text() && !mount.local.empty() &&
+               is_data == of_data && has_changed_since(mount.path, last_run);
     });
 }
 
@@ -86,9 +86,11 @@ release::ServiceFacts describe_service(
                      find_by_name(changes["Objects"], "Network")["Type"].text_or("None") != "None";
     out.runs_to_completion = project.finite_services.contains(task) &&
                              (group["Type"].text() == "batch" || !project.has_separate_groups);
-    out.has_changed_files =
-        out.runs_to_completion &&
-        has_changed_mounts(candidate, registered_task(candidate.registered, task));
+    if (out.runs_to_completion) {
+        const Doc old_task = registered_task(candidate.registered, task);
+        out.has_changed_files = has_changed_mounts(candidate, old_task, false);
+        out.has_changed_data = has_changed_mounts(candidate, old_task, true);
+    }
     if (project.restarts_with.contains(task)) {
         out.restarts_with = project.restarts_with.at(task);
     }

@@ -364,6 +364,17 @@ private:
             !problem.empty()) {
             return problem;
         }
+        for (const auto& [task, state] : alloc["TaskStates"].map()) {
+            if (!is_new &&
+                read_time(Doc(state)["LastRestart"]) > read_time(Doc(job_)["SubmitTime"])) {
+                print_once(fmt::format(
+                    "Waiting for {}, which has not changed, but has restarted. More: nomad-lite "
+                    "explain {}",
+                    task,
+                    deployed_.job
+                ));
+            }
+        }
         if (const auto failed = is_new || is_lost ? first_failure(alloc) : std::nullopt) {
             const Doc task = alloc["TaskStates"][failed->task];
             if (is_lost || task["Restarts"].integer() >= kRestartsMax) {

@@ -1,6 +1,7 @@
 #include "client/alloc/alloc_runner.h"
 
 #include "base/in_progress.h"
+#include "client/alloc/step_effects.h"
 #include "client/environment/step_values.h"
 #include "client/environment/task_env.h"
 #include "client/lifecycle/task_events.h"
@@ -181,11 +182,7 @@ void AllocRunner::update(RunnerContext& c, std::shared_ptr<const model::Allocati
         const bool has_kept_running = std::ranges::all_of(tasks_, [&](const auto& runner) {
             return c.now.wall - std::max(runner->state().started_at, runner->state().last_restart) >= proof;
         });
-        // A step such as a migration can break a service that has not changed.
-        const bool follows_a_step = std::ranges::any_of(alloc_->job->task_groups, [&](const auto& other) {
-            return other.type == "batch" && std::ranges::count(group_->after, other.name, &model::Dependency::name) > 0;
-        });
-        const bool is_unaffected = *group_of(*before) == *group_ && !follows_a_step;
+        const bool is_unaffected = *group_of(*before) == *group_ && !is_watched_after_steps(*alloc_->job, *group_);
         if (model::is_workflow(*alloc_->job) && was_healthy && has_kept_running && is_unaffected) {
             health_.count_from(c.now.instant - proof);
         }

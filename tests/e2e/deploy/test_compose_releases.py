@@ -75,6 +75,14 @@ def test_a_migration_runs_once_in_each_release_also_on_a_full_node(project):
 
 
 @long_test
+def test_a_migration_that_does_not_run_in_one_group_is_named(project):
+    project.write(MIGRATIONS, migrate=MIGRATE | {"command": ["sh", "-c", "cat /app/migrations/* > /app/schema"], "volumes": [".:/app"]}, web=WEB)
+    project.deploy("-spread=false")
+    write(project.directory, {"migrations/2": "orders\n"})
+    project.cli(*re.search(r"restart all of them: nomad-lite (.*)", project.deploy())[1].split())
+    assert (project.directory / "schema").read_text() == "users\norders\n"
+
+
 def test_an_unchanged_service_is_watched_after_a_migration(project):
     project.write(MIGRATIONS | {"migrations/.git/index": ""}, migrate=MIGRATE, web=WEB)
     project.deploy()
