@@ -71,7 +71,7 @@ Result<Plan> plan_release(const Facts& facts) {
                 plan.notes.push_back(fmt::format(
                     "{} does not run again, because the services may have changed its writable "
                     "mount themselves. To run it, restart all of them: nomad-lite job restart "
-                    "-all-tasks {}",
+                    "-all-tasks -on-error=fail {}",
                     service.task,
                     facts.job
                 ));

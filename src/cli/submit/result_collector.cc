@@ -4,6 +4,7 @@
 #include "cli/deploy/deploy_output.h"
 #include "cli/output/one_line.h"
 #include "cli/runs/output_download.h"
+#include "cli/submit/submitted_files.h"
 #include "drivers/outputs/output_files.h"
 #include "model/runs/omitted_links.h"
 #include "model/runs/output.h"
@@ -131,12 +132,14 @@ Result<void> ResultCollector::keep_edited(std::int64_t index, Doc file, const st
         drivers::sha256_of_file(path).value_or(earlier.mapped()) == earlier.mapped()) {
         return {};
     }
-    // The name is hidden, so that the user's patterns do not take the file for a result.
-    std::filesystem::path kept(path);
-    kept.replace_filename(
-        fmt::format(".{}.edited-{}", kept.filename().string(), context_.env().now().unix_ns)
-    );
+    // Beside the results, it would become an input of the next command.
+    const std::filesystem::path kept =
+        std::filesystem::path(directory_) / kEditedResultsDirectory /
+        fmt::format(
+            "{}.{}", std::filesystem::path(path).filename().string(), context_.env().now().unix_ns
+        );
     std::error_code error;
+    std::filesystem::create_directory(kept.parent_path(), error);
     std::filesystem::rename(path, kept, error);
     if (error) {
         downloaded_[earlier.key()] = earlier.mapped();

@@ -143,6 +143,7 @@ Result<std::vector<ProjectEntry>> list_uploaded_directory(
 ) {
     NL_TRY(IgnoreRules rules, read_ignore_rules({directory + "/.dockerignore"}));
     leave_out_virtualenvs(context, directory, rules);
+    rules.add_gitignore(kEditedResultsDirectory, "");
     NL_TRY_OR(ProjectListing listing, list_project_files(directory, "", rules), "-upload");
     for (const std::string& note : listing.notes) {
         context.ui().warn(note);

@@ -10,6 +10,9 @@
 
 namespace nl::cli {
 
+/// Has the results that the user had edited before they were downloaded again. It is not uploaded.
+inline constexpr const char* kEditedResultsDirectory = ".edited-results";
+
 struct SubmittedFiles {
     /// The absolute path that corresponds to the command's working directory.
     std::string directory{};

@@ -208,7 +208,7 @@ def test_resuming_replaces_a_local_result_of_the_same_size(agent, tmp_path):
     write(tmp_path, {"good.in.out": "stale"})
     submit(agent, *advised(done.stderr, "-resume"), cwd=tmp_path)
     assert (tmp_path / "good.in.out").read_text() == "right"
-    assert [one.read_text() for one in tmp_path.glob(".good.in.out.edited-*")] == ["stale"]
+    assert [one.read_text() for one in tmp_path.glob(".edited-results/good.in.out.*")] == ["stale"]
 
 
 @pytest.mark.parametrize("size", [1 << 19, 1 << 20], ids=["copy", "overlay"])
