@@ -111,7 +111,9 @@ Notice of_rollout(const state::AllocView& alloc) {
 }
 
 /// A nearly full node has room for one backup job at a time, and the next starts when that ends.
-bool waits_for_other_backup(
+/// A restore often waits for its stopping database, and its command or operation reports a long
+/// wait.
+bool is_expected_to_wait(
     const state::Snapshot& snapshot, const model::Job& job, const model::Evaluation& eval
 ) {
     const auto order = backup_order(job);
@@ -120,6 +122,9 @@ bool waits_for_other_backup(
     });
     if (!order || !lacks_room) {
         return false;
+    }
+    if (order->action == model::kRestoreBackup) {
+        return true;
     }
     for (const state::AllocView alloc :
          snapshot.allocs_of_node(Uuid::parse(order->node_id).value_or(Uuid()))) {
@@ -143,7 +148,7 @@ void find_unplaced_backups(
         const auto job = snapshot.job(eval->namespace_, eval->job_id);
         // An archiver is left unplaced when its node is lost, which is reported by itself.
         if (job != nullptr && is_unplaced_backup(snapshot, *job) &&
-            !job->id.contains("@archive-") && !waits_for_other_backup(snapshot, *job, *eval)) {
+            !job->id.contains("@archive-") && !is_expected_to_wait(snapshot, *job, *eval)) {
             out.push_back(
                 {.kind = NoticeKind::JobFailed,
                  .namespace_ = job->namespace_,
