@@ -28,6 +28,8 @@ public:
         c.wait = give_up_if_failed(c.runner) || !templates_.ready();
         if (!c.wait) {
             c.env.add(templates_.env());
+            start_env_ = templates_.env();
+            missed_restart_.reset();
         }
         return {};
     }
@@ -73,6 +75,9 @@ public:
         }
     }
     Instant deadline() const override {
+        if (is_restart_overdue()) {
+            return *missed_restart_;
+        }
         return task_->dead() ? Instant::max() : templates_.deadline();
     }
 
@@ -93,6 +98,10 @@ public:
     }
 
 private:
+    static constexpr const char* kRestartReason = "Template with change_mode restart re-rendered";
+
+    bool is_restart_overdue() const { return missed_restart_ && task_->accepts_changes(); }
+
     bool give_up_if_failed(RunnerContext& c) {
         if (templates_.error().empty()) {
             return false;
@@ -115,6 +124,14 @@ private:
         if (const auto change = templates_.take_change(c.now.instant);
             change && task_->accepts_changes()) {
             apply(c, *change);
+        } else if (change && change->restart) {
+            // A task that is starting finds the new files, but its variables are already fixed.
+            const bool is_stale = start_env_ && *start_env_ != templates_.env();
+            missed_restart_ = is_stale ? std::optional(c.now.instant) : std::nullopt;
+        }
+        if (is_restart_overdue()) {
+            missed_restart_.reset();
+            task_->restart_because(c, kRestartReason);
         }
         if (task_->awaits(*this) && templates_.ready()) {
             task_->resume_setup(c);
@@ -123,7 +140,7 @@ private:
 
     void apply(RunnerContext& c, const TemplateRunner::Change& change) {
         if (change.restart) {
-            task_->restart_because(c, "Template with change_mode restart re-rendered");
+            task_->restart_because(c, kRestartReason);
             return;
         }
         for (const std::string& signal : change.signals) {
@@ -146,6 +163,9 @@ private:
 
     TaskControl* task_;
     TemplateRunner templates_;
+    /// The variables that the latest start got.
+    std::optional<StringMap> start_env_;
+    std::optional<Instant> missed_restart_;
 };
 
 }  // namespace

@@ -1,7 +1,9 @@
 """mock_driver: every option of the reference does what it says."""
+from pathlib import Path
+
 import pytest
 from driver_support import NS, beside, events, finished, job, output, purge, restart, run, running, start_agent, stop, wait_output
-from harness import ApiError, Cluster
+from harness import ApiError, Cluster, until
 
 
 @pytest.fixture(scope="module")
@@ -26,6 +28,20 @@ def test_start_errors_are_tried_again_only_if_that_may_help(agent):
     _, state = finished(agent, run(agent, job(
         "mock-retries", "mock_driver", {"start_error": "no luck", "start_error_recoverable": True}, group=group)))
     assert state["Restarts"] == 2
+
+
+def test_a_variable_that_changes_during_the_start_restarts_the_task(agent):
+    def rendered():
+        return [one.read_text() for one in Path(agent.data_dir).glob("alloc/*/*/local/late.env")]
+
+    until("the variable", lambda: agent.cli("var", "put", "nomad/jobs/late", "KEY=old", check=False).returncode == 0)
+    request = job("late", "mock_driver", {"run_for": "10m", "start_block_for": "4s"}, kind="service")
+    text = 'KEY={{ with nomadVar "nomad/jobs/late" }}{{ .KEY }}{{ end }}'
+    request["Job"]["TaskGroups"][0]["Tasks"][0]["Templates"] = [{"EmbeddedTmpl": text, "DestPath": "local/late.env", "Envvars": True, "Splay": 0}]
+    run(agent, request)
+    until("the first rendering", lambda: rendered() == ["KEY=old"])
+    agent.cli("var", "put", "-force", "nomad/jobs/late", "KEY=new")
+    agent.api().wait_allocs("late", lambda allocs: "re-rendered" in str(allocs[0]["TaskStates"]))
 
 
 def test_start_blocks_and_output_repeats(agent):
