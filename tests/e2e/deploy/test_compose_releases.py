@@ -94,6 +94,15 @@ def test_an_unchanged_service_is_watched_after_a_migration(project):
     assert seconds >= web["Update"]["MinHealthyTime"] / 1e9
 
 
+@long_test
+def test_a_service_that_the_migration_crashes_fails_the_command(project):
+    worker = DB | {"restart": "always", "command": ["sh", "-c", "until grep -qs orders /rows/runs; do sleep 0.2; done; exit 1"]}
+    project.write(MIGRATIONS, migrate=MIGRATE, web=WEB, worker=worker, flower={"image": "local/app:1", "depends_on": ["worker"]})
+    project.deploy()
+    write(project.directory, {"migrations/2": "orders\n"})
+    assert "worker keeps crashing" in project.deploy(code=1)
+
+
 def test_dependents_restart_if_they_ask_for_it(project):
     others = {name: {"image": "local/app:1", "depends_on": {"db": {"condition": "service_started", "restart": name == "pool"}}} for name in ("pool", "worker")}
     project.write(db=DB, **others)
