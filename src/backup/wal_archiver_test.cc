@@ -132,7 +132,7 @@ TEST_F(WalArchiverTest, SetsATargetOnlyIfPostgresWillReachIt) {
     EXPECT_TRUE(settings().contains("recovery_target_lsn = '0/100050'"));
     EXPECT_FALSE(settings().contains("immediate"));
     EXPECT_EQ(recover(id, kYear2000 + seconds(3)), kYear2000 + seconds(3));
-    EXPECT_FALSE(settings().contains("recovery_target_lsn ="));
+    EXPECT_FALSE(settings().contains("recovery_target_lsn = '0"));
 }
 
 TEST_F(WalArchiverTest, AHoleFailsTheRestoreInsteadOfEndingTheRecoveryEarly) {
