@@ -165,7 +165,12 @@ Result<void> link_pending_wal(const PostgresDirectory& data) {
         // The backup's own copy stays, and a file system may have no hard links.
         if (::link((from->path() + "/" + name).c_str(), (to->path() + "/" + name).c_str()) != 0 &&
             errno == ENOSPC) {
-            return failure("cannot add {} to pg_wal: {}", name, std::strerror(errno));
+            return fail(
+                ErrorCode::ResourceExhausted,
+                "cannot add {} to pg_wal: {}",
+                name,
+                std::strerror(errno)
+            );
         }
     }
     return {};
