@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -323,6 +324,20 @@ std::vector<model::Job> trials_for_new_volume(
         return {};
     }
     model::TaskGroup wanted = group;
+    // The groups that share the volume must be able to run on its node too.
+    const auto add_constraints = [&](const auto& constraints) {
+        for (const model::Constraint& one : constraints) {
+            if (!one.operand.starts_with("distinct_")) {
+                wanted.constraints.push_back(one);
+            }
+        }
+    };
+    for (const model::TaskGroup* other : groups_sharing_volumes(job, group) | std::views::drop(1)) {
+        add_constraints(other->constraints);
+        for (const model::Task& task : other->tasks) {
+            add_constraints(task.constraints);
+        }
+    }
     if (runs_docker(group)) {
         model::Constraint& fills = wanted.constraints.emplace_back();
         fills.l_target = fmt::format("${{attr.{}}}", model::kDockerVolumesAttribute);
