@@ -145,6 +145,24 @@ WallTime last_served(
     return out;
 }
 
+/// In a workflow, a service may wait for other steps, or be skipped.
+bool is_due_to_serve(
+    const state::Snapshot& snapshot, const model::Job& job, const model::TaskGroup& group
+) {
+    if (!model::is_workflow(job)) {
+        return true;
+    }
+    const model::Run* run = snapshot.run_of_version(job);
+    const model::RunStep* step = run == nullptr ? nullptr : snapshot.run_step(run->id, group.name);
+    const model::StepState state = step == nullptr ? model::StepState::Running : step->state;
+    if (model::runs_to_completion(job, group) || state == model::StepState::Skipped ||
+        state == model::StepState::Waiting) {
+        return false;
+    }
+    return state == model::StepState::Succeeded ||
+           !last_served(snapshot, job, group.name).is_zero();
+}
+
 /// An allocation is pending again while its tasks restart, so last_served() does not count it.
 WallTime last_restarted(
     const state::Snapshot& snapshot, const model::Job& job, const std::string& group
@@ -215,7 +233,7 @@ std::optional<model::Verdict> suspended_schedule(
 const model::TaskGroup* group_without_instance(
     const state::Snapshot& snapshot, const model::Job& job
 ) {
-    if (job.stop || job.type != "service" || model::is_workflow(job)) {
+    if (job.stop || job.type != "service") {
         return nullptr;
     }
     std::set<std::string_view> served;
@@ -232,7 +250,8 @@ const model::TaskGroup* group_without_instance(
         const bool may_pause = std::ranges::any_of(group.tasks, [](const model::Task& task) {
             return static_cast<bool>(task.schedule);
         });
-        if (group.count > 0 && !may_pause && !served.contains(group.name)) {
+        if (group.count > 0 && !may_pause && !served.contains(group.name) &&
+            is_due_to_serve(snapshot, job, group)) {
             return &group;
         }
     }
