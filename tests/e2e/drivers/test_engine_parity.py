@@ -61,7 +61,12 @@ class Engine:
             for path in (directory, seed.name):
                 os.chown(path, 1000, 1000)
             mount = f"type=bind,src={directory},dst=/data,options=rbind"
-            return self.daemon.ctr("run", "--rm", "--net-host", "--mount", mount, reference, "probe", "/bin/sh", "-c", PROBE).stdout
+            # ctr can exit before it has relayed the end of the output, so that goes to a file.
+            with tempfile.NamedTemporaryFile("r", dir=self.folder) as result:
+                os.chmod(result.name, 0o666)
+                mounts = ("--mount", mount, "--mount", f"type=bind,src={result.name},dst=/result,options=rbind")
+                self.daemon.ctr("run", "--rm", "--net-host", *mounts, reference, "probe", "/bin/sh", "-c", f"exec > /result; {PROBE}")
+                return result.read()
         program = ["docker", "-H"] if self.name == "docker" else ["podman", "--url"]
         program.append(f"unix://{self.daemon.socket}")
         if self.name == "docker":
