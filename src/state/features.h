@@ -151,11 +151,6 @@ inline bool has_pool_storage_quotas(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 8;
 }
 
-/// The servers record that an allocation has stopped, and who owns each sticky disk.
-inline bool has_stop_and_disk_records(const Snapshot& snapshot) {
-    return feature_level(snapshot) >= 9;
-}
-
 /// A restart or a changed secret may replace allocations, with the successor started first.
 inline bool has_planned_replacements(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 9;
