@@ -1,1 +1,1 @@
-nl_module(release pure BRIEF_OPTIMISING DEPS base crypto compose)
+nl_module(release pure BRIEF_OPTIMISING DEPS base crypto hcl expr compose detect)

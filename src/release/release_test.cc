@@ -1,23 +1,16 @@
-// Runs the scenarios in testdata/plans.txt. Each has lines of facts, and then the whole result:
+// Runs the scenarios in testdata/plans.txt, which have these facts:
 //
-//   case NAME
 //   project WORD...              changed, separate, resolver, data=NODE
 //   service NAME WORD...         once, changed, files, port, node=NODE, with=SERVICE, crowded,
 //                                and for the registered job marked, stopped-first
 //   volume PATH WORD...          new, undeclared, image, files, empty
 //   value NAME WORD...           imported=VALUE, set=VALUE, local=VALUE
-//   => RESULT
-//   says TEXT                    a part of the notes or of the refusal
 
-#include "base/strings.h"
-#include "base/testing/source_dir.h"
 #include "release/plan.h"
+#include "release/testing/scenario.h"
 #include "release/values.h"
 
 #include <fmt/format.h>
-#include <gtest/gtest.h>
-
-#include <fstream>
 
 namespace nl::release {
 namespace {
@@ -66,24 +59,20 @@ struct Scenario {
         facts.volumes.push_back(volume);
     }
 
-    void add(const std::string& line) {
-        const auto parts = strings::split(line, " ");
-        const std::string name(parts.size() > 1 ? parts[1] : "");
-        StringMap words;
-        for (const std::string_view word : parts) {
-            words[std::string(word.substr(0, word.find('=')))] = word.substr(word.find('=') + 1);
-        }
-        if (parts[0] == "project") {
+    void add(const ScenarioLine& line) {
+        const std::string& name = line.name;
+        StringMap words = line.words;
+        if (line.keyword == "project") {
             facts.is_changed = words.contains("changed");
             facts.has_separate_groups = words.contains("separate");
             facts.needs_docker_resolver = words.contains("resolver");
             facts.data_node = words["data"];
-        } else if (parts[0] == "service") {
+        } else if (line.keyword == "service") {
             add_service(name, words);
-        } else if (parts[0] == "volume") {
+        } else if (line.keyword == "volume") {
             add_volume(name, words);
         } else {
-            ASSERT_EQ(parts[0], "value");
+            ASSERT_EQ(line.keyword, "value");
             imported.items[name] = words.at("imported");
             set[name] = words.at(words.contains("set") ? "set" : "imported");
             local.items[name] = words.at("local");
@@ -124,23 +113,7 @@ struct Scenario {
 };
 
 TEST(Release, Scenarios) {
-    std::ifstream file(source_dir() + "/src/release/testdata/plans.txt");
-    ASSERT_TRUE(file.is_open());
-    Scenario scenario;
-    std::string name;
-    for (std::string line; std::getline(file, line);) {
-        const std::string rest = line.substr(line.find(' ') + 1);
-        if (line.starts_with("case ")) {
-            scenario = Scenario();
-            name = rest;
-        } else if (line.starts_with("=> ")) {
-            EXPECT_EQ(scenario.run(), rest) << name;
-        } else if (line.starts_with("says ")) {
-            EXPECT_TRUE(scenario.said.contains(rest)) << name << ": " << scenario.said;
-        } else if (!line.empty()) {
-            scenario.add(line);
-        }
-    }
+    run_scenarios<Scenario>("plans.txt");
 }
 
 }  // namespace

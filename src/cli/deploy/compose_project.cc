@@ -11,11 +11,12 @@
 #include "cli/deploy/secrets.h"
 #include "cli/job/job_import_compose.h"
 #include "compose/env_secrets.h"
-#include "compose/hcl_text.h"
 #include "detect/generated_file.h"
 #include "expr/capture_adapter.h"
 #include "io/files.h"
 #include "model/anonymous_volumes.h"
+#include "release/generated_files.h"
+#include "release/job_outline.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -207,45 +208,41 @@ void follow_registered_job(Doc registered, detect::DeployOptions& options) {
     }
 }
 
-/// Converting without such an input would silently change the job.
-Result<std::string> find_missing_input(
+Result<release::InputFacts> gather_input_facts(
     Api& api,
     const std::string& directory,
-    const std::string& earlier,
     const detect::DeployOptions& options,
     const ComposeProject& project,
     bool has_failed
 ) {
-    const auto is_missing = [&](const std::string& path) {
+    const auto is_absent = [&](const std::string& path) {
         return !project.stored.files.contains(path) &&
                !io::exists((std::filesystem::path(directory) / path).string());
     };
-    if (project.registered.is_null()) {
-        return "";
-    }
-    if (const auto path = std::ranges::find_if(options.read_env_files, is_missing);
-        path != options.read_env_files.end() &&
-        (has_failed || !project.unset.empty() || project.used.files.empty())) {
-        return *path;
-    }
-    // Earlier releases recorded the checkout instead of its env files.
+    release::InputFacts out{
+        .has_failed = has_failed,
+        .has_read_env_files = !project.used.files.empty(),
+        .unset = project.unset
+    };
+    std::ranges::copy_if(
+        options.read_env_files, std::back_inserter(out.absent_env_files), is_absent
+    );
     if (options.directory_checksum.empty() || project.stored.is_stored) {
-        return "";
-    }
-    if (options.directory_checksum != checksum_of_text(directory) && is_missing(".env") &&
-        (has_failed || !project.unset.empty())) {
-        return ".env";
+        return out;
     }
     NL_TRY(const StringMap stored, or_empty_if_rejected(read_job_secrets(api, project.job)));
-    const auto name = std::ranges::find_if(project.unset, [&](const std::string& one) {
-        // If a default gives the stored value, the variable was not set then either.
-        const auto& secrets = project.result.secrets;
-        const auto item = std::ranges::find(secrets, one, &compose::Secret::item);
-        const bool is_unchanged =
-            item != secrets.end() && stored.contains(one) && item->value == stored.at(one);
-        return earlier.contains("." + one + ".Value") && !is_unchanged;
-    });
-    return name == project.unset.end() ? "" : "the variable " + *name;
+    std::set<std::string> supplied = release::variable_use_of_job(project.registered).items;
+    for (const compose::Secret& secret : project.result.secrets) {
+        if (stored.contains(secret.item) && secret.value == stored.at(secret.item)) {
+            supplied.erase(secret.item);
+        }
+    }
+    out.unrecorded = {
+        .is_other_checkout = options.directory_checksum != checksum_of_text(directory),
+        .is_default_env_file_absent = is_absent(".env"),
+        .supplied_items = std::move(supplied)
+    };
+    return out;
 }
 
 /// Configurations such as nginx's name its address, which the private network does not serve.
@@ -263,11 +260,64 @@ bool has_docker_resolver(Doc job) {
     });
 }
 
+/// `options` are those of the existing job file, unless the file is new.
+release::LayoutFacts gather_layout_facts(
+    const Context& context,
+    const std::string& directory,
+    const detect::DeployOptions& options,
+    bool is_new_file,
+    Doc registered
+) {
+    release::LayoutFacts out{
+        .is_spread_given = context.flags().given("spread"),
+        .has_private_network = options.has_private_network
+    };
+    if (!is_new_file) {
+        out.file_separates = options.separates_services;
+    }
+    if (!registered.is_null()) {
+        out.job_separates =
+            registered["TaskGroups"].at(0)["Networks"].at(0)["Mode"].text() == "bridge";
+    }
+    if (release::prefers_separate_groups(out)) {
+        out.project_names_resolver = names_docker_resolver(
+            detect::source_text(source_tree_of(directory), "conf|cfg|template|ya?ml|env|sh")
+        );
+        out.job_names_resolver = out.project_names_resolver && has_docker_resolver(registered);
+    }
+    return out;
+}
+
+/// Falls back to one group if a new project cannot have separate ones.
+Result<void> convert_with_layout(
+    const Context& context,
+    const std::string& directory,
+    const std::string& name,
+    const release::Layout& layout,
+    detect::DeployOptions& options,
+    ComposeProject& project
+) {
+    options.separates_services = layout.separates_services;
+    project.lacks_docker_resolver = layout.lacks_docker_resolver;
+    std::string note = layout.note;
+    auto converted = run_conversion(context, directory, name, options, project);
+    if (!converted && options.separates_services && project.registered.is_null()) {
+        const std::string obstacle = converted.error().message;
+        note = obstacle.substr(0, obstacle.rfind(';')) + ", so an update restarts all of them";
+        options.separates_services = false;
+        converted = run_conversion(context, directory, name, options, project);
+    }
+    if (converted && !note.empty()) {
+        project.result.notes.push_back(std::move(note));
+    }
+    return converted;
+}
+
 /// Docker would mount an empty directory in place of a file that is not committed.
 Result<void> check_embedded_files_exist(const std::string& earlier, const ComposeProject& project) {
+    const std::set<std::string> embedded = release::outline_job_file(earlier).embedded_paths;
     for (const std::string& path : project.result.missing_paths) {
-        const std::string literal = compose::hcl_raw_text(path);
-        if (earlier.contains("file(" + literal + ")") || earlier.contains("fileset(" + literal)) {
+        if (embedded.contains(path)) {
             return failure("the project mounts {}, which this checkout lacks", path);
         }
     }
@@ -350,40 +400,17 @@ Result<void> convert_compose_project(
     NL_TRY(
         options.mounted_checkout, find_mounted_checkout(api, directory, options, project.registered)
     );
-    const Doc network = Doc(project.registered)["TaskGroups"].at(0)["Networks"].at(0);
-    if (context.flags().given("spread")) {
-        options.separates_services = false;
-    } else if (is_new_file) {
-        options.separates_services =
-            is_deployed ? network["Mode"].text() == "bridge" : options.has_private_network;
-    }
-    const bool names_resolver = options.separates_services &&
-                                names_docker_resolver(detect::source_text(
-                                    source_tree_of(directory), "conf|cfg|template|ya?ml|env|sh"
-                                ));
-    const bool keeps_docker_resolver = names_resolver && !is_deployed;
-    project.lacks_docker_resolver =
-        names_resolver && is_deployed && !has_docker_resolver(project.registered);
-    options.separates_services = options.separates_services && !keeps_docker_resolver;
-    auto converted = run_conversion(context, directory, name, options, project);
-    if (converted && keeps_docker_resolver) {
-        project.result.notes.emplace_back(
-            "Docker's resolver 127.0.0.11 needs all services in one group, so an update restarts "
-            "all of them"
-        );
-    }
-    if (!converted && options.separates_services && !is_deployed) {
-        const std::string obstacle = converted.error().message;
-        options.separates_services = false;
-        converted = run_conversion(context, directory, name, options, project);
-        project.result.notes.push_back(
-            obstacle.substr(0, obstacle.rfind(';')) + ", so an update restarts all of them"
-        );
-    }
-    NL_TRY(
-        project.missing_input,
-        find_missing_input(api, directory, earlier, options, project, !converted)
+    const release::Layout layout = release::plan_layout(
+        gather_layout_facts(context, directory, options, is_new_file, project.registered)
     );
+    const auto converted = convert_with_layout(context, directory, name, layout, options, project);
+    if (is_deployed) {
+        NL_TRY(
+            const release::InputFacts inputs,
+            gather_input_facts(api, directory, options, project, !converted)
+        );
+        project.missing_input = release::missing_input(inputs);
+    }
     if (!project.missing_input.empty()) {
         return failure(
             "the last deployment used {}, which is missing here, and this token finds no stored "
@@ -401,18 +428,12 @@ Result<void> complete_compose_project(
     const Context& context,
     Api& api,
     const std::string& directory,
-    const ImageVolumes& image_volumes,
+    const release::ImageVolumes& image_volumes,
     detect::DeployOptions& options,
     ComposeProject& project
 ) {
     detect::DeployOptions completed = options;
-    detect::append_missing(completed.image_volumes, image_volumes.unmounted);
-    std::erase_if(completed.image_volumes, [&](const std::string& entry) {
-        const std::size_t colon = entry.find(':');
-        const auto known = image_volumes.declared.find(entry.substr(0, colon));
-        return known != image_volumes.declared.end() &&
-               std::ranges::count(known->second, entry.substr(colon + 1)) == 0;
-    });
+    completed.image_volumes = release::plan_image_volumes(options.image_volumes, image_volumes);
     NL_TRY_VOID(check_mounted_checkout(context, project.result.node_paths));
     NL_TRY(
         completed.node,

@@ -5,6 +5,7 @@
 #include "cli/context.h"
 #include "compose/import.h"
 #include "detect/application.h"
+#include "release/images.h"
 
 #include <set>
 #include <string>
@@ -44,14 +45,6 @@ struct ComposeProject {
     bool lacks_docker_resolver{};
 };
 
-/// What the images of a project declare with VOLUME.
-struct ImageVolumes {
-    /// The paths of each service whose image is known.
-    Map<std::vector<std::string>> declared{};
-    /// Those at which the job mounts nothing so far, as SERVICE:PATH.
-    std::vector<std::string> unmounted{};
-};
-
 /// Returns the value for DeployOptions::compose_checksum, and the texts that it covers.
 std::string checksum_of_compose_files(
     const std::string& directory, const detect::DeployOptions& options
@@ -77,7 +70,7 @@ Result<void> complete_compose_project(
     const Context& context,
     Api& api,
     const std::string& directory,
-    const ImageVolumes& image_volumes,
+    const release::ImageVolumes& image_volumes,
     detect::DeployOptions& options,
     ComposeProject& project
 );

@@ -11,6 +11,7 @@
 #include "detect/database_url.h"
 #include "detect/templates.h"
 #include "io/files.h"
+#include "release/job_outline.h"
 
 #include <algorithm>
 
@@ -341,7 +342,7 @@ Result<void> check_database_kind(std::string_view kind) {
 }
 
 bool is_database_job_file(std::string_view text) {
-    return text.contains("database_of");
+    return release::outline_job_file(text).meta_keys.contains("database_of");
 }
 
 Result<std::string> database_job_text(

@@ -13,6 +13,7 @@
 #include "expr/capture_adapter.h"
 #include "expr/cron.h"
 #include "io/files.h"
+#include "release/generated_files.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -204,7 +205,7 @@ Result<void> import_compose_project(
 }
 
 /// Detects the application from the directory and `out.options`.
-Result<void> plan_project(
+Result<void> detect_project(
     const Context& context, Api& api, const std::string& directory, GeneratedProject& out
 ) {
     detect::DeployOptions& options = out.options;
@@ -258,28 +259,17 @@ bool differs_from_file(const std::string& text, const std::string& path) {
     return !text.empty() && text != source_tree_of("").text(path);
 }
 
-/// A checkout that lacks an input cannot convert the project. Returns true, and says so, if nothing
-/// else has changed, so that the job file and the stored values are still right.
-bool keeps_job_file(
-    const Context& context,
+/// A checkout that lacks an input cannot convert the project. Returns that input if nothing else
+/// has changed, so that the job file and the stored values are still right.
+std::string dispensable_input(
     const std::string& directory,
-    const JobFile& file,
     const detect::DeployOptions& earlier,
     const ComposeProject& project
 ) {
-    if (project.missing_input.empty() || !project.from_shell.empty() ||
-        earlier.compose_checksum != checksum_of_compose_files(directory, earlier)) {
-        return false;
-    }
-    print_progress(
-        context,
-        fmt::format(
-            "This checkout lacks {}, so {} and the stored values are used as they are.",
-            project.missing_input,
-            file.name
-        )
-    );
-    return true;
+    const bool is_unchanged =
+        project.from_shell.empty() &&
+        earlier.compose_checksum == checksum_of_compose_files(directory, earlier);
+    return is_unchanged ? project.missing_input : "";
 }
 
 }  // namespace
@@ -303,7 +293,7 @@ Result<GeneratedProject> generate_project(
     NL_TRY(
         options.has_private_network, unless_printing(context, has_private_network(context, api))
     );
-    NL_TRY_VOID(plan_project(context, api, directory, out));
+    NL_TRY_VOID(detect_project(context, api, directory, out));
     NL_TRY(out.comment, project_comment(context, api, directory, options.name));
     out.path =
         path.empty() ? fmt::format("{}/{}{}", directory, options.name, kJobFileSuffix) : path;
@@ -332,39 +322,32 @@ Result<std::optional<GeneratedProject>> regenerate_project(
         .is_new = false
     };
     NL_TRY(out.options, read_deploy_options(context, directory, earlier));
-    const detect::DeployOptions& options = out.options;
-    const bool has_new_flags = detect::encode_options(options) != detect::encode_options(earlier);
-    // The source says nothing about an image that is not built from it.
-    const bool builds = !context.on("no-build") && (earlier.has_image || !is_image_given(context));
-    // Another name would be another job, without this one's secrets and data.
-    if (options.name != earlier.name || (!builds && !has_new_flags && !earlier.compose)) {
+    const release::RegenerationFacts facts{
+        .file = file.name,
+        .recorded = earlier,
+        .wanted = out.options,
+        .skips_build = context.on("no-build"),
+        .is_image_given = is_image_given(context)
+    };
+    if (!release::needs_detection(facts)) {
         return std::nullopt;
     }
-    const bool chooses_kind =
-        options.command != earlier.command || options.static_root != earlier.static_root ||
-        options.dockerfile != earlier.dockerfile || options.compose != earlier.compose;
-    auto planned = plan_project(context, api, directory, out);
-    if (!planned && !has_new_flags && out.imported &&
-        keeps_job_file(context, directory, file, earlier, *out.imported)) {
-        return std::nullopt;
+    release::DetectionFacts detection;
+    if (const auto detected = detect_project(context, api, directory, out)) {
+        detection.kind = out.options.known_kind;
+    } else {
+        detection.kind = std::unexpected(detected.error());
+        detection.dispensable_input =
+            out.imported ? dispensable_input(directory, earlier, *out.imported) : "";
     }
-    if (planned && !chooses_kind &&
-        !detect::may_change_kind(earlier.known_kind, options.known_kind)) {
-        planned = failure(
-            "the directory was deployed as a {}, but now looks like a {}; if that is intended, "
-            "delete {}",
-            earlier.known_kind,
-            options.known_kind,
-            file.name
-        );
+    NL_TRY(const release::GenerationPlan plan, release::plan_regeneration(facts, detection));
+    if (!plan.note.empty()) {
+        print_progress(context, plan.note);
     }
-    if (!planned && (has_new_flags || earlier.compose)) {
-        return std::unexpected(planned.error());
+    if (!plan.warning.empty()) {
+        context.ui().warn(plan.warning);
     }
-    if (!planned) {
-        context.ui().warn(
-            fmt::format("The generated files are not updated: {}", planned.error().message)
-        );
+    if (!plan.is_regenerated) {
         return std::nullopt;
     }
     NL_TRY_VOID(render_job_file(out));
@@ -395,10 +378,12 @@ Result<std::optional<ComposeProject>> convert_edited_project(
     if (const auto converted =
             convert_compose_project(context, api, directory, file.text, options, project);
         !converted) {
-        if (keeps_job_file(context, directory, file, earlier, project)) {
-            return std::nullopt;
+        const std::string input = dispensable_input(directory, earlier, project);
+        if (input.empty()) {
+            return std::unexpected(converted.error());
         }
-        return std::unexpected(converted.error());
+        print_progress(context, release::kept_file_note(input, file.name));
+        return std::nullopt;
     }
     // The user may have carried earlier changes over by hand.
     detect::DeployOptions base = earlier;
@@ -421,7 +406,7 @@ Result<void> complete_project(
     const Context& context,
     Api& api,
     const std::string& directory,
-    const ImageVolumes& image_volumes,
+    const release::ImageVolumes& image_volumes,
     GeneratedProject& project
 ) {
     if (!project.imported) {

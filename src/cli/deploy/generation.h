@@ -54,7 +54,7 @@ Result<void> complete_project(
     const Context& context,
     Api& api,
     const std::string& directory,
-    const ImageVolumes& image_volumes,
+    const release::ImageVolumes& image_volumes,
     GeneratedProject& project
 );
 /// Returns the flag among -f, -profile and -env-file that was given; empty if none was.

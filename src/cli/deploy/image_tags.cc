@@ -51,14 +51,16 @@ std::string registry_digest(const std::string& name, Doc image) {
     return "";
 }
 
-std::optional<ResolvedImage> registered_image(const std::string& name, Doc registered) {
+std::optional<release::PinnedImage> registered_image(const std::string& name, Doc registered) {
     for (const Doc task : tasks_of_job(registered)) {
         const std::string image = task["Config"]["image"].text();
         const Value::Map& labels = driver_map_option(task, "labels");
         const auto id = labels.find(drivers::kImageIdLabel);
         const bool has_id = image == name && id != labels.end();
         if (has_id || image.starts_with(name + "@") || (image == name && name.contains('@'))) {
-            ResolvedImage out{.reference = image, .id = has_id ? Doc(id->second).text() : ""};
+            release::PinnedImage out{
+                .reference = image, .id = has_id ? Doc(id->second).text() : ""
+            };
             for (const Doc constraint : task["Constraints"].list()) {
                 if (constraint["LTarget"].text() == kNodeNameAttribute &&
                     constraint["Operand"].text() == kOneOfOperand) {
@@ -71,50 +73,19 @@ std::optional<ResolvedImage> registered_image(const std::string& name, Doc regis
     return std::nullopt;
 }
 
-/// Images that each node has built for itself differ, so a copy counts as outdated only if the tag
-/// has moved on another node since the last deployment, and not on this one.
-bool has_outdated_copy(const std::string& name, Doc chosen, Doc node, Doc registered) {
-    const auto running = registered_image(name, registered);
-    if (!running ||
-        node["Images"][name]["Tagged"].integer() > read_time(registered["SubmitTime"]).unix_ns) {
-        return false;
+release::ImageCopy describe_copy(const std::string& name, Doc node, Doc image) {
+    release::ImageCopy out{
+        .node_id = node["NodeID"].text(),
+        .node = node["NodeName"].text(),
+        .id = image["ID"].text(),
+        .digest = registry_digest(name, image),
+        .tagged_at = image["Tagged"].integer()
+    };
+    for (const Doc layer : image["Layers"].list()) {
+        out.layers.push_back(layer.text());
     }
-    return running->id != chosen["ID"].text() ||
-           (!running->nodes.empty() &&
-            std::ranges::count(running->nodes, node["NodeName"].text()) == 0);
-}
-
-ResolvedImage describe_choice(
-    const std::string& name, Doc chosen, const std::vector<Doc>& nodes, Doc registered
-) {
-    ResolvedImage out{.reference = name};
-    std::vector<std::string>& volumes = out.volumes.emplace();
-    for (const Doc path : chosen["Volumes"].list()) {
-        volumes.push_back(strings::clean_path("/" + path.text()));
-    }
-    const std::string digest = registry_digest(name, chosen);
-    bool was_copied = false;
-    for (const Doc node : nodes) {
-        const Doc own = node["Images"][name];
-        if (own.is_null()) {
-            continue;
-        }
-        const bool is_same = own["Layers"].list() == chosen["Layers"].list();
-        if (is_same || !has_outdated_copy(name, chosen, node, registered)) {
-            out.nodes.push_back(node["NodeName"].text());
-        }
-        was_copied = was_copied || (is_same && registry_digest(name, own).empty());
-    }
-    // An image that was loaded on each node may be in no registry that they can reach.
-    const bool is_pullable = name.contains('@') || (!digest.empty() && !was_copied);
-    if (is_pullable || out.nodes.size() == nodes.size()) {
-        out.nodes.clear();
-    }
-    std::ranges::sort(out.nodes);
-    if (!is_pullable) {
-        out.id = chosen["ID"].text();
-    } else if (!name.contains('@')) {
-        out.reference += digest;
+    for (const Doc path : image["Volumes"].list()) {
+        out.volumes.push_back(strings::clean_path("/" + path.text()));
     }
     return out;
 }
@@ -130,65 +101,50 @@ public:
         }
     }
 
-    Result<std::optional<ResolvedImage>> resolve(
+    Result<std::optional<release::PinnedImage>> resolve(
         const std::string& name, bool must_pull, Doc registered
     ) const {
-        Doc newest;
-        for (const Doc node : nodes_) {
-            const Doc own = node["Images"][name];
-            if (newest.is_null() || own["Tagged"].integer() > newest["Tagged"].integer()) {
-                newest = own;
-            }
-        }
-        const auto running = registered_image(name, registered);
-        // Like `docker compose up`, this does not look for a newer image of a service.
-        const bool follows_registry = context_.text("image") == name &&
-                                      drivers::parse_image(name).tag == "latest" &&
-                                      (newest.is_null() || !registry_digest(name, newest).empty());
-        if (!nodes_.empty() && (must_pull || follows_registry || (newest.is_null() && !running))) {
+        const release::ImageFacts facts = gather(name, must_pull, registered);
+        if (const release::Pull need = release::plan_pull(facts); need != release::Pull::Skipped) {
             const auto pulled = pull(name);
             if (pulled) {
-                return describe_choice(name, *pulled, {}, registered);
+                return release::pin_pulled_image(name, describe_copy(name, {}, *pulled));
             }
-            if (must_pull || (newest.is_null() && !running)) {
+            if (need == release::Pull::Required) {
                 return std::unexpected(pulled.error());
             }
             context_.ui().warn(pulled.error().message + ". The nodes' copy is used.");
         }
-        if (newest.is_null()) {
-            return running;
+        release::ImagePlan plan = release::plan_image(facts);
+        if (const auto& probe = plan.registry_probe; probe && plan.image) {
+            NL_TRY(
+                const Value pulled,
+                or_empty_if_rejected(pull_on(probe->node_id, probe->node, plan.image->reference))
+            );
+            if (!pulled.is_null()) {
+                plan.image->nodes.clear();
+            }
         }
-        ResolvedImage chosen = describe_choice(name, newest, nodes_, registered);
-        const bool runs_anywhere =
-            running && running->reference == chosen.reference && running->nodes.empty();
-        // The containerd image store gives every image a digest, which is its ID.
-        if (!runs_anywhere && chosen.reference == name + "@" + newest["ID"].text()) {
-            NL_TRY(chosen.nodes, nodes_unless_pullable(name, newest));
-        }
-        return chosen;
+        return plan.image;
     }
 
 private:
-    /// Returns the nodes that have the image, if others lack it and its registry does not have it.
-    Result<std::vector<std::string>> nodes_unless_pullable(const std::string& name, Doc image)
-        const {
-        std::vector<std::string> names;
-        Doc holder;
+    release::ImageFacts gather(const std::string& name, bool must_pull, Doc registered) const {
+        release::ImageFacts out{
+            .name = name,
+            .has_force_pull = must_pull,
+            .is_given_as_latest =
+                context_.text("image") == name && drivers::parse_image(name).tag == "latest",
+            .node_count = nodes_.size(),
+            .registered = registered_image(name, registered),
+            .registered_at = read_time(registered["SubmitTime"]).unix_ns
+        };
         for (const Doc node : nodes_) {
-            if (node["Images"][name]["ID"].text() == image["ID"].text()) {
-                names.push_back(node["NodeName"].text());
-                holder = node;
+            if (const Doc image = node["Images"][name]; !image.is_null()) {
+                out.copies.push_back(describe_copy(name, node, image));
             }
         }
-        std::ranges::sort(names);
-        if (names.size() == nodes_.size()) {
-            return std::vector<std::string>();
-        }
-        NL_TRY(
-            const Value pulled,
-            or_empty_if_rejected(pull_on(holder, name + "@" + image["ID"].text()))
-        );
-        return pulled.is_null() ? names : std::vector<std::string>();
+        return out;
     }
 
     /// Nodes may differ in their credentials and in the registries that they reach.
@@ -196,7 +152,7 @@ private:
         print_progress(context_, fmt::format("Pulling {} ...", name));
         Result<Value> image = failure("no node can pull {}", name);
         for (const Doc node : nodes_) {
-            image = pull_on(node, name);
+            image = pull_on(node["NodeID"].text(), node["NodeName"].text(), name);
             if (image) {
                 break;
             }
@@ -204,13 +160,12 @@ private:
         return image;
     }
 
-    Result<Value> pull_on(Doc node, const std::string& name) const {
+    Result<Value> pull_on(
+        const std::string& node_id, const std::string& node, const std::string& name
+    ) const {
         const Value::List names(1, Value(name));
         const Value::Map query{
-            {"NodeID", node["NodeID"].text()},
-            {"PullID", generate_secret()},
-            {"Pull", names},
-            {"Images", names}
+            {"NodeID", node_id}, {"PullID", generate_secret()}, {"Pull", names}, {"Images", names}
         };
         const WaitOptions options{.timeout = kPullWaitMax, .interval = kPullPollInterval};
         std::string problem = fmt::format("it took more than {}", to_string(kPullWaitMax));
@@ -226,9 +181,7 @@ private:
                 break;
             }
         }
-        return failure(
-            "node {} cannot pull the image {}: {}", node["NodeName"].text(), name, problem
-        );
+        return failure("node {} cannot pull the image {}: {}", node, name, problem);
     }
 
     const Context& context_;
@@ -239,7 +192,7 @@ private:
 
 }  // namespace
 
-Result<Map<ResolvedImage>> resolve_images(
+Result<ImagePins> resolve_images(
     const Context& context, Api& api, const std::string& id, Doc job, Doc registered
 ) {
     Map<bool> must_pull;
@@ -248,7 +201,7 @@ Result<Map<ResolvedImage>> resolve_images(
             must_pull[name] = must_pull[name] || task["Config"]["force_pull"].flag();
         }
     }
-    Map<ResolvedImage> out;
+    ImagePins out;
     Value::List names;
     for (const auto& entry : must_pull) {
         names.emplace_back(entry.first);
@@ -278,13 +231,13 @@ Result<Map<ResolvedImage>> resolve_images(
     return out;
 }
 
-void pin_images(Value& job, const Map<ResolvedImage>& images) {
+void pin_images(Value& job, const ImagePins& images) {
     for (Value* task : mutable_tasks(job)) {
         const auto found = images.find(resolvable_image(*task));
         if (found == images.end()) {
             continue;
         }
-        const ResolvedImage& image = found->second;
+        const release::PinnedImage& image = found->second;
         member_object(*task, "Config")["image"] = image.reference;
         if (!image.id.empty()) {
             Value::Map labels = driver_map_option(*task, "labels");

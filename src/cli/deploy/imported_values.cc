@@ -6,8 +6,8 @@
 #include "cli/deploy/provenance.h"
 #include "cli/deploy/secrets.h"
 #include "compose/env_secrets.h"
-#include "expr/capture_adapter.h"
 #include "io/files.h"
+#include "release/job_outline.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -19,10 +19,6 @@ namespace {
 /// The key of a task's `meta` that changes with the values that `deploy` imports for it. It has the
 /// variable's index, and the names of the replaced items.
 constexpr const char* kValuesMeta = "deploy_values";
-
-bool reads_item(std::string_view text, const std::string& item) {
-    return expr::contains_match(text, R"(\{\{ (with )?\.)" + item + R"((\.Value| \}\}))");
-}
 
 void print_import_report(
     const Context& context, const std::string& job, const ValueImport& report
@@ -51,12 +47,12 @@ void print_import_report(
 Result<StringMap> read_local_values(
     const std::string& directory,
     const std::vector<compose::Secret>& secrets,
-    const std::string& text
+    const std::set<std::string>& read_items
 ) {
     StringMap out;
     for (const compose::Secret& secret : secrets) {
         const std::string file = (std::filesystem::path(directory) / secret.file).string();
-        if (!reads_item(text, secret.item)) {
+        if (!read_items.contains(secret.item)) {
             continue;
         }
         if (secret.value) {
@@ -99,11 +95,9 @@ void mark_changed_values(Value& job, const ValueImport& values, Doc registered) 
             return one["Name"].text();
         });
         std::string mark = same == earlier.end() ? "" : (*same)["Meta"][kValuesMeta].text();
-        for (const Doc file : Doc(*task)["Templates"].list()) {
-            const std::string text = file["EmbeddedTmpl"].text();
-            if (std::ranges::any_of(values.replaced, std::bind_front(reads_item, text))) {
-                mark = fmt::format("{} {}", values.index, fmt::join(values.replaced, " "));
-            }
+        const std::set<std::string> items = release::variable_use_of_task(*task).items;
+        if (std::ranges::find_first_of(items, values.replaced) != items.end()) {
+            mark = fmt::format("{} {}", values.index, fmt::join(values.replaced, " "));
         }
         if (!mark.empty()) {
             member_object(*task, "Meta")[kValuesMeta] = mark;

@@ -19,11 +19,11 @@ struct ValueImport : release::ValuePlan {
     std::int64_t index{};
 };
 
-/// Returns the values of those `secrets` that the job file's `text` reads. A missing file has none.
+/// Returns the values of those `secrets` that are among `read_items`. A missing file has none.
 Result<StringMap> read_local_values(
     const std::string& directory,
     const std::vector<compose::Secret>& secrets,
-    const std::string& text
+    const std::set<std::string>& read_items
 );
 
 /// `is_new_job` is true if no version of the job is registered.

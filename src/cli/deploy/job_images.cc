@@ -9,6 +9,7 @@
 #include "drivers/artifacts/extract.h"
 #include "expr/capture_adapter.h"
 #include "io/files.h"
+#include "release/job_outline.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -231,11 +232,8 @@ bool is_image_given(const Context& context) {
 
 StringMap image_placeholders(const JobFile& file) {
     StringMap out;
-    for (const std::string_view line : strings::split(file.text, "\n")) {
-        const auto args = strings::split(strings::trim(line), " ", 2);
-        const std::string_view rest = strings::trim_left(args.back(), " \"");
-        const std::string name(rest.substr(0, rest.find_first_of("\" {")));
-        if (args.front() == "variable" && (name == "image" || name.starts_with("image_"))) {
+    for (const std::string& name : release::outline_job_file(file.text).variables) {
+        if (name == "image" || name.starts_with("image_")) {
             out[name] = api::ImageRef{"default", "not-built", api::digest_of(name)}.str();
         }
     }

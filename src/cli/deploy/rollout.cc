@@ -4,6 +4,7 @@
 #include "cli/follow/task_log.h"
 #include "cli/requests/wait.h"
 #include "detect/startup_advice.h"
+#include "release/job_outline.h"
 
 #include <algorithm>
 #include <set>
@@ -592,19 +593,35 @@ private:
                 log_tail_for_display(api_, {alloc, task, type}, kTaskLogBytesRead);
             if (const std::string lines = last_lines(text, kTaskLinesShown); !lines.empty()) {
                 print_progress(context_, lines);
-                // Only such a job file passes the job's variable to the application.
-                if (const std::string advice = detect::startup_advice(text, deployed_.job);
-                    !advice.empty() && file_.text.contains("nomadVarExists $own")) {
-                    advice_ = ". " + advice;
-                }
-                if (lines.contains(".service.nomad") && !file_.text.contains("\"bridge\"")) {
-                    print_once(fmt::format(
-                        "Service names resolve only with mode = \"bridge\" in the network block of "
-                        "{}.",
-                        file_.location_of("network")
-                    ));
-                }
+                add_startup_advice(alloc, text, lines);
             }
+        }
+    }
+
+    /// `shown` is the printed end of the task's `output`.
+    void add_startup_advice(
+        const std::string& alloc, const std::string& output, const std::string& shown
+    ) {
+        const std::string advice = detect::startup_advice(output, deployed_.job);
+        const bool names_service = shown.contains(".service.nomad");
+        if (advice.empty() && !names_service) {
+            return;
+        }
+        const Value details = api_.get_for_display({"allocation", alloc});
+        const Doc job = Doc(details)["Job"];
+        // Only such a job passes its variable to the application.
+        if (!advice.empty() && release::variable_use_of_job(job.value()).reads_optional_variable) {
+            advice_ = ". " + advice;
+        }
+        const auto has_bridge = [](Doc group) {
+            return group["Networks"].at(0)["Mode"].text() == "bridge";
+        };
+        if (names_service && !job.is_null() &&
+            std::ranges::none_of(job["TaskGroups"].list(), has_bridge)) {
+            print_once(fmt::format(
+                "Service names resolve only with mode = \"bridge\" in the network block of {}.",
+                file_.location_of("network")
+            ));
         }
     }
 

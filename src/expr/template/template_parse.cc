@@ -1,6 +1,7 @@
 #include "base/strings.h"
 #include "expr/template/template.h"
 #include "expr/template/template_node.h"
+#include "expr/template/template_references.h"
 #include "expr/template/variable_stack.h"
 
 #include <fmt/format.h>
@@ -748,6 +749,30 @@ Result<Template> Template::parse(
     Template out;
     out.options_ = std::move(options);
     out.definitions_ = std::move(definitions);
+    return out;
+}
+
+Result<TemplateReferences> template_references(
+    std::string_view text, const std::string& left, const std::string& right
+) {
+    using T = Token::Kind;
+    NL_TRY(const std::vector<Token> tokens, Lexer(text, {.left = left, .right = right}).run());
+    TemplateReferences out;
+    for (std::size_t at = 1; at < tokens.size(); ++at) {
+        const T before = tokens[at - 1].kind;
+        const bool starts_at_dot = before != T::Variable && before != T::RightParen;
+        if (tokens[at].kind == T::Identifier) {
+            out.identifiers.insert(tokens[at].text);
+        } else if (tokens[at].kind == T::Field) {
+            std::string path = tokens[at].text.substr(1);
+            while (at + 1 < tokens.size() && tokens[at + 1].kind == T::Field) {
+                path += tokens[++at].text;
+            }
+            if (starts_at_dot) {
+                out.fields.insert(std::move(path));
+            }
+        }
+    }
     return out;
 }
 
