@@ -156,6 +156,7 @@ void IdentityRunner::took(Item& item) {
         change.what.restart = mode == "restart";
         change.what.in_turn = mode == model::kRollout;
         change.what.signal = mode == "signal" ? item.spec.change_signal : "";
+        change.what.is_in_environment = item.spec.env;
         changes_.push_back(std::move(change));
     }
 }

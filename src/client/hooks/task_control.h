@@ -56,7 +56,8 @@ public:
     ) = 0;
     /// Runs a script in the task, after filling in the call's ID and driver.
     virtual void run_script(RunnerContext& c, ScriptCall script) = 0;
-    /// Applies a token's change_mode. Does nothing unless accepts_changes() is true.
+    /// Applies a token's change_mode, if accepts_changes() is true or if the task is starting with
+    /// the old token in its variables.
     virtual void token_changed(
         RunnerContext& c, const TokenChange& change, const std::string& why
     ) = 0;

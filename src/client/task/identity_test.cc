@@ -81,6 +81,28 @@ TEST(Identity, TokensAreThereBeforeTheTaskStartsAndAreRenewedAtHalfOfTheirLife) 
     EXPECT_EQ(w.started[1].env.at("NOMAD_TOKEN_aws"), "aws-2");
 }
 
+TEST(Identity, ARenewalDuringTheStartRestartsOnlyATaskThatHasTheTokenInAVariable) {
+    for (const bool is_in_environment : {true, false}) {
+        model::Task task = with_identities();
+        task.identities[0].change_mode = "restart";
+        task.identities[0].env = is_in_environment;
+        World w;
+        w.connect();
+        w.holds_starts = true;
+        w.push(make_job("service", {task}, restart_policy(1, seconds(1))));
+        sign(w, "-1");
+        w.advance(minutes(31));
+        sign(w, "-2");
+        w.holds_starts = false;
+        w.feed(w.held_start.value());
+        w.advance(seconds(3));
+        ASSERT_EQ(w.started.size(), is_in_environment ? 2U : 1U);
+        if (is_in_environment) {
+            EXPECT_EQ(w.started[1].env.at("NOMAD_TOKEN_aws"), "aws-2");
+        }
+    }
+}
+
 TEST(Identity, ARestartedAgentRenewsWhenItIsDueAndStoresNoToken) {
     World w;
     w.connect();

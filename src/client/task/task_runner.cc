@@ -248,6 +248,7 @@ void TaskRunner::start(RunnerContext& c) {
     spec_.kill_timeout = kill_timeout(c);
     phase_ = Phase::Starting;
     tokens_changed_ = {};
+    token_restart_reason_.clear();
     for (const auto& hook : hooks_) {
         hook->starting();
     }
@@ -555,6 +556,8 @@ void TaskRunner::do_as_requested(RunnerContext& c) {
         static_cast<void>(restart(
             c, std::exchange(next_restart_, {}), RestartKind::Wanted, next_restart_skips_delay_
         ));
+    } else if (!token_restart_reason_.empty()) {
+        restart_because(c, std::exchange(token_restart_reason_, {}));
     }
 }
 

@@ -313,6 +313,8 @@ private:
     std::vector<std::string> hooks_done_;
     /// Tokens changed that the task takes with the next start, in the allocation's turn.
     WallTime tokens_changed_;
+    /// Set if a token in its variables was replaced during this start, so it must restart once up.
+    std::string token_restart_reason_;
     bool restart_again_ = false;
     bool skip_shutdown_delay_ = false;
     /// It may already run elsewhere, so no process starts until the servers have been heard.

@@ -119,15 +119,19 @@ void TaskRunner::signal_because(RunnerContext& c, const std::string& name, const
 void TaskRunner::token_changed(
     RunnerContext& c, const TokenChange& change, const std::string& why
 ) {
-    if (!accepts_changes()) {
+    // A task that is starting finds the new file, but its variables are already fixed.
+    const bool starts_with_old_token = phase_ == Phase::Starting && change.is_in_environment;
+    if (!accepts_changes() && !starts_with_old_token) {
         return;
     }
-    if (change.restart) {
+    if (change.restart && starts_with_old_token) {
+        token_restart_reason_ = why;
+    } else if (change.restart) {
         restart_because(c, why);
     } else if (change.in_turn) {
         tokens_changed_ = c.now.wall;
         changed_ = true;
-    } else if (parse_signal(change.signal)) {
+    } else if (accepts_changes() && parse_signal(change.signal)) {
         signal_because(c, change.signal, why);
     }
 }

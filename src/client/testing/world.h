@@ -259,6 +259,8 @@ public:
     std::optional<Error> fetch_error;
     /// Starts take effect, but get no response.
     bool holds_starts = false;
+    /// The answer to the last start that was held.
+    std::optional<DriverEvent> held_start;
     /// Why the driver cannot destroy instances.
     std::optional<Error> destroy_error;
     bool hold_acks = false;
@@ -391,6 +393,8 @@ private:
                 started.push_back(start->spec);
                 running.insert(one.id);
                 if (holds_starts) {
+                    held_start = event;
+                    held_start->what = Started{TaskHandle{one.id, "fake", 1, "x"}, now.wall};
                     return;
                 }
                 if (ends_first) {

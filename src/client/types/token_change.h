@@ -10,7 +10,9 @@ struct TokenChange {
     /// Defers the restart until the allocation gets a rollout slot.
     bool in_turn{};
     /// The signal to send, or "" for none.
-    std::string signal;
+    std::string signal{};
+    /// True if the task has the token in a variable, which only a new process can see change.
+    bool is_in_environment{};
 };
 
 }  // namespace nl::client

@@ -234,9 +234,9 @@ void VaultToken::handle_login(RunnerContext& c, const VaultResponse& response) {
         return;
     }
     if (spec_.change_mode == "restart" && may_restart) {
-        change_ = TokenChange{.restart = true};
+        change_ = TokenChange{.restart = true, .is_in_environment = spec_.env};
     } else if (spec_.change_mode == model::kRollout && may_restart) {
-        change_ = TokenChange{.in_turn = true};
+        change_ = TokenChange{.in_turn = true, .is_in_environment = spec_.env};
     } else if (spec_.change_mode == "signal") {
         change_ = TokenChange{.signal = spec_.change_signal};
     }
