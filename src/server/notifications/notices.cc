@@ -37,13 +37,8 @@ bool goes_on(const model::Deployment& deployment) {
            deployment.status != model::DeploymentStatus::Cancelled;
 }
 
-/// Returns true if a check fails outside a deployment. Deployments report their own failures.
-bool has_failing_check(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+bool has_failing_check(const state::AllocView& alloc) {
     if (alloc.row().task_states.is_uneventful() || alloc.terminal()) {
-        return false;
-    }
-    const model::Deployment* deployment = snapshot.deployment(alloc.deployment_id());
-    if (deployment != nullptr && goes_on(*deployment)) {
         return false;
     }
     return std::ranges::any_of(alloc.task_states(), [](const auto& task) {
@@ -52,6 +47,22 @@ bool has_failing_check(const state::Snapshot& snapshot, const state::AllocView& 
                    return check.ended.is_zero();
                });
     });
+}
+
+/// Deployments report their own failures.
+bool fails_outside_deployment(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+    if (!has_failing_check(alloc)) {
+        return false;
+    }
+    const model::Deployment* deployment = snapshot.deployment(alloc.deployment_id());
+    return deployment == nullptr || !goes_on(*deployment);
+}
+
+/// The job's verdict may excuse such an allocation's failing checks until its deployment advances.
+bool may_await_backend(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+    const model::Deployment* deployment =
+        snapshot.latest_deployment(alloc.namespace_(), alloc.job_id());
+    return !alloc.group().after.empty() && deployment != nullptr && goes_on(*deployment);
 }
 
 Notice with_advice(Notice notice, const model::Verdict& verdict) {
@@ -234,8 +245,9 @@ void NoticeFinder::begin(const state::Snapshot& snapshot) {
     deployments_.clear();
     runs_.clear();
     unhealthy_.clear();
+    deferred_.clear();
     for (const state::AllocView alloc : snapshot.allocs()) {
-        if (!has_failing_check(snapshot, alloc)) {
+        if (!fails_outside_deployment(snapshot, alloc)) {
             continue;
         }
         if (const std::pair key{alloc.namespace_(), alloc.job_id()}; !unhealthy_.contains(key)) {
@@ -286,9 +298,22 @@ void NoticeFinder::find_unhealthy(
     std::set<std::pair<std::string, std::string>> jobs;
     for (const state::AllocChange& change : effects.allocs) {
         const auto alloc = change.created ? std::nullopt : snapshot.alloc(change.id);
-        if (alloc && has_failing_check(snapshot, *alloc)) {
+        if (alloc && fails_outside_deployment(snapshot, *alloc)) {
             jobs.emplace(alloc->namespace_(), alloc->job_id());
+            if (may_await_backend(snapshot, *alloc)) {
+                deferred_.insert(change.id);
+            }
         }
+    }
+    if (!deferred_.empty() &&
+        std::ranges::count(effects.changes, TableId::Deployments, &Change::table) > 0) {
+        std::erase_if(deferred_, [&](const Uuid& id) {
+            const auto alloc = snapshot.alloc(id);
+            if (alloc && has_failing_check(*alloc)) {
+                jobs.emplace(alloc->namespace_(), alloc->job_id());
+            }
+            return !alloc || !may_await_backend(snapshot, *alloc);
+        });
     }
     for (const auto& key : jobs) {
         const auto job = snapshot.job(key.first, key.second);

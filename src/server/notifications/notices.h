@@ -120,6 +120,8 @@ private:
 
     /// The start of the last reported unhealthy period, by namespace and job.
     std::map<std::pair<std::string, std::string>, std::int64_t> unhealthy_;
+    /// The allocations whose failing checks are inspected again when a deployment changes.
+    std::unordered_set<Uuid> deferred_;
     // Active deployments and runs, tracked because effects lack the previous status.
     std::unordered_set<Uuid> deployments_;
     std::unordered_set<Uuid> runs_;

@@ -300,10 +300,51 @@ private:
 
     // ---- checks
 
+    /// Returns true while another group has stopped for a new instance that is not yet healthy.
+    bool is_replacing_other_group(const AllocView& alloc) const {
+        return std::ranges::any_of(deployment_->task_groups, [&](const auto& entry) {
+            const model::DeploymentState& group = entry.second;
+            return entry.first != alloc.task_group() && group.desired_canaries == 0 &&
+                   group.placed_allocs > group.healthy_allocs;
+        });
+    }
+
+    bool is_caused_by_deployment(const AllocView& alloc, const model::CheckTrouble& check) const {
+        if (check.since < WallTime{deployment_->create_time}) {
+            return false;
+        }
+        if (check.ended.is_zero()) {
+            return is_deploying() && is_replacing_other_group(alloc);
+        }
+        return is_deploying() || (deployment_->status == DeploymentStatus::Successful &&
+                                  check.ended <= WallTime{deployment_->modify_time});
+    }
+
+    /// A group with `after`, such as a proxy, fails its checks while its backend is replaced.
+    bool has_only_expected_failures(const AllocView& alloc) const {
+        if (deployment_ == nullptr || alloc.group().after.empty()) {
+            return false;
+        }
+        bool has_failure = false;
+        for (const auto& [name, task] : alloc.task_states()) {
+            for (std::size_t i = 0; task.trouble && i < task.trouble->checks.size(); ++i) {
+                if (!is_caused_by_deployment(alloc, task.trouble->checks[i])) {
+                    return false;
+                }
+                has_failure = true;
+            }
+        }
+        return has_failure;
+    }
+
     std::optional<Evidence> check_trouble(
         const AllocView& alloc, bool is_out, const ServiceNames& filled_roles
     ) {
         auto found = failing_check_of(alloc, "", is_out, filled_roles, now_);
+        if (found && alloc.healthy().value_or(true) && has_only_expected_failures(alloc)) {
+            seen_.states.checks = is_out ? Checks::Pending : seen_.states.checks;
+            return std::nullopt;
+        }
         if (!found && is_deploying() && alloc.deployment_id() == deployment_->id &&
             !alloc.healthy().value_or(true)) {
             found = failure_of(state_, alloc);

@@ -163,3 +163,46 @@ def test_a_check_that_fails_while_nothing_else_happens_is_told(drill):
         until("the message", lambda: drill.hook.about(kind="job-unhealthy", job="quiet"))
     finally:
         drill.api.delete("/v1/job/quiet?purge=true")
+
+
+@pytest.mark.parametrize("job", ["recovers", "stays-broken"])
+def test_a_proxy_is_judged_only_after_the_deployment_of_its_backend(drill, job):
+    def deploy(version, answer):
+        app, proxy = (drill.served(*one).split('group "g" {')[1].rpartition("}")[0] for one in ((f"{job}-{version}", answer), (f"{job}-proxy", "200")))
+        drill.run(f'job "{job}" {{\ngroup "app" {{{app}group "proxy" {{\nafter = ["app"]{proxy}}}\n')
+
+    def answer_as_proxy(status):
+        drill.answer(f"{job}-proxy", str(status))
+        (proxy,) = [one["ID"] for one in drill.api.get(f"/v1/job/{job}/allocations") if one["TaskGroup"] == "proxy"]
+        until(f"the check to get {status}", lambda: [one["StatusCode"] for one in drill.api.get(f"/v1/client/allocation/{proxy}/checks").values()] == [status])
+
+    def notices(name):
+        return [notice for one in drill.hook.about(kind="job-unhealthy") for notice in one["notices"] if notice["job"] == name]
+
+    def deployment(version):
+        latest = drill.api.get(f"/v1/job/{job}/deployment")
+        return latest if latest and latest["JobVersion"] == version else {}
+
+    later = f"after-{job}"
+    deploy(0, "200")
+    drill.run(drill.served(later))
+    try:
+        until("both to be healthy", lambda: deployment(0).get("Status") == "successful" and drill.api.get(f"/v1/job/{later}/verdict")["Word"] == "healthy")
+        deploy(1, "503")
+        until("the new backend", lambda: deployment(1) and deployment(1)["TaskGroups"]["app"]["PlacedAllocs"])
+        answer_as_proxy(502)
+        # Notices are sent in the order of their events.
+        drill.answer(later, "500")
+        until("the later notice", lambda: notices(later))
+        assert not notices(job) and drill.api.get(f"/v1/job/{job}/verdict")["Word"] == "updating"
+        if job == "recovers":
+            answer_as_proxy(200)
+        drill.answer(f"{job}-1", "200")
+        if job == "recovers":
+            until("the deployment", lambda: deployment(1)["Status"] == "successful")
+            assert drill.api.get(f"/v1/job/{job}/verdict")["Word"] == "healthy" and not notices(job)
+        else:
+            until("the notice of the proxy", lambda: notices(job))
+    finally:
+        for name in (job, later):
+            drill.api.delete(f"/v1/job/{name}?purge=true")
