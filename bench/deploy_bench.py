@@ -23,18 +23,22 @@ args = parser.parse_args()
 os.environ["NOMAD_LITE"] = os.path.abspath(args.binary)  # The import below reads it.
 from compose_site import docker_site  # type: ignore[import-not-found]  # noqa: E402
 
-SERVICES = {
-    "web": {"image": "local/app:1", "ports": ["8080"], "depends_on": ["worker"]},
-    "worker": {"image": "local/app:1", "environment": {"MODE": "${MODE}"}, "depends_on": ["db"]},
-    "db": {"image": "local/app:1", "volumes": ["data:/data"]},
-}
+
+def write_project(directory: Path, mode: str) -> None:
+    """The variable is in the Compose file, because release 0.2.0 ignores a change of .env."""
+    services = {
+        "web": {"image": "local/app:1", "ports": ["8080"], "depends_on": ["worker"]},
+        "worker": {"image": "local/app:1", "environment": {"MODE": mode}, "depends_on": ["db"]},
+        "db": {"image": "local/app:1", "volumes": ["data:/data"]},
+    }
+    (directory / "compose.yaml").write_text(json.dumps({"services": services, "volumes": {"data": {}}}))
 
 
 def median_seconds(directory: Path, apply: Callable[[Path], object], changes: bool) -> float:
     times = []
     for number in range(args.rounds):
         if changes:
-            (directory / ".env").write_text(f"MODE=mode{number}\n")
+            write_project(directory, f"mode{number}")
         start = time.perf_counter()
         apply(directory)
         times.append(time.perf_counter() - start)
@@ -48,9 +52,11 @@ with tempfile.TemporaryDirectory() as scratch, docker_site("a") as (site, (host,
     for name, program in programs.items():
         project = Path(scratch, name)
         project.mkdir()
-        (project / "compose.yaml").write_text(json.dumps({"services": SERVICES, "volumes": {"data": {}}}))
-        (project / ".env").write_text("MODE=first\n")
+        write_project(project, "first")
         program(project)
         results[name] = {"no_change_s": median_seconds(project, program, False), "changed_variable_s": median_seconds(project, program, True)}
-    results["deploy"]["min_healthy_time_s"] = site.server.api("/v1/job/deploy")["TaskGroups"][0]["Update"]["MinHealthyTime"] / 1e9
+    job = site.server.api("/v1/job/deploy")
+    if job["Version"] != args.rounds:
+        sys.exit(f"{args.rounds} changes made {job['Version']} versions, so the times are not those of a change")
+    results["deploy"]["min_healthy_time_s"] = job["TaskGroups"][0]["Update"]["MinHealthyTime"] / 1e9
     print(json.dumps(results))
