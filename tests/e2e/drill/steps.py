@@ -270,6 +270,8 @@ def install_everywhere(drill, *flags):
         drill.must("install", *flags, on=machine, program=Path(drill.room.folder, "nomad-lite"))
         machine.disable("agent")
         machine.start()
+        # `install` waits for this under a service manager. The leader notices a stopped server only after some seconds.
+        until(f"{machine} to reach a leader", lambda machine=machine: machine.get("/v1/status/leader"))
         until("healthy servers", lambda: drill.terminal().get("/v1/operator/autopilot/health")["Healthy"])
 
 
