@@ -5,9 +5,9 @@
 #include "cli/deploy/databases.h"
 #include "cli/deploy/job_adjustments.h"
 #include "cli/deploy/job_images.h"
-#include "cli/deploy/job_source.h"
 #include "cli/deploy/preview.h"
 #include "cli/deploy/project_files.h"
+#include "cli/deploy/project_job_file.h"
 #include "cli/deploy/project_mounts.h"
 #include "cli/deploy/provenance.h"
 #include "cli/deploy/release_facts.h"
@@ -465,7 +465,7 @@ private:
     Context& context_;
     Api& api_;
     const std::string directory_;
-    JobSource source_;
+    ProjectJobFile source_;
     ValueImport values_;
     /// The job's name in the file, and the registered ID. They differ for a preview.
     std::string name_;

@@ -12,10 +12,10 @@
 
 namespace nl::cli {
 
-class JobSource {
+class ProjectJobFile {
 public:
     /// `context` and `api` must outlive this object.
-    JobSource(Context& context, Api& api, std::string directory);
+    ProjectJobFile(Context& context, Api& api, std::string directory);
 
     /// Finds or generates the job file, without writing it. Call it once, before anything else.
     Result<void> load();

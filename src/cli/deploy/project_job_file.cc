@@ -1,4 +1,4 @@
-#include "cli/deploy/job_source.h"
+#include "cli/deploy/project_job_file.h"
 
 #include "cli/deploy/databases.h"
 #include "cli/deploy/engine_query.h"
@@ -43,13 +43,13 @@ Result<std::string> find_job_file(const Context& context, const std::string& dir
 
 }  // namespace
 
-JobSource::JobSource(Context& context, Api& api, std::string directory)
+ProjectJobFile::ProjectJobFile(Context& context, Api& api, std::string directory)
     : context_(context),
       api_(api),
       directory_(std::move(directory)),
       tree_(source_tree_of(directory_)) {}
 
-Result<void> JobSource::load() {
+Result<void> ProjectJobFile::load() {
     NL_TRY(const std::string path, find_job_file(context_, directory_));
     if (!io::exists(path)) {
         NL_TRY(generated_, generate_project(context_, api_, directory_, path));
@@ -65,7 +65,7 @@ Result<void> JobSource::load() {
     return check_file_flags(context_, existing_, job, tree_.text("Dockerfile"));
 }
 
-Result<void> JobSource::load_edited_project(const std::string& job) {
+Result<void> ProjectJobFile::load_edited_project(const std::string& job) {
     if (generated_) {
         return {};
     }
@@ -81,21 +81,21 @@ Result<void> JobSource::load_edited_project(const std::string& job) {
     return {};
 }
 
-Result<void> JobSource::write() const {
+Result<void> ProjectJobFile::write() const {
     return generated_ ? write_project(context_, directory_, *generated_)
                       : update_dockerfile(context_, directory_, existing_);
 }
 
-const ComposeProject* JobSource::project() const {
+const ComposeProject* ProjectJobFile::project() const {
     const std::optional<ComposeProject>& found = generated_ ? generated_->imported : edited_;
     return found ? &*found : nullptr;
 }
 
-bool JobSource::has_generation_record() const {
+bool ProjectJobFile::has_generation_record() const {
     return detect::read_generation_record(file().text).has_value();
 }
 
-Result<Value> JobSource::parse(const StringMap& images) const {
+Result<Value> ProjectJobFile::parse(const StringMap& images) const {
     const ScopedWorkingDirectory working(directory_);
     NL_TRY_OR(
         ParsedJob parsed,
@@ -116,11 +116,11 @@ Result<Value> JobSource::parse(const StringMap& images) const {
     return std::move(parsed.job);
 }
 
-Result<Value> JobSource::parse_draft() const {
+Result<Value> ProjectJobFile::parse_draft() const {
     return parse(image_placeholders(file()));
 }
 
-Result<ImagePins> JobSource::complete(
+Result<ImagePins> ProjectJobFile::complete(
     const StringMap& images, const std::string& id, Doc registered
 ) {
     if (!has_generation_record()) {
@@ -153,7 +153,7 @@ Result<ImagePins> JobSource::complete(
     return pins;
 }
 
-Result<release::ImageVolumes> JobSource::gather_image_volumes(Doc job, const ImagePins& pins)
+Result<release::ImageVolumes> ProjectJobFile::gather_image_volumes(Doc job, const ImagePins& pins)
     const {
     release::ImageVolumes volumes;
     for (const Doc task : tasks_of_job(job)) {
@@ -180,12 +180,12 @@ Result<release::ImageVolumes> JobSource::gather_image_volumes(Doc job, const Ima
 }
 
 /// The replicas of a service are the tasks SERVICE-1, SERVICE-2 and so on.
-std::string JobSource::service_of_task(const std::string& task) const {
+std::string ProjectJobFile::service_of_task(const std::string& task) const {
     const bool is_replica = project() != nullptr && !project()->result.service_names.contains(task);
     return is_replica ? task.substr(0, task.rfind('-')) : task;
 }
 
-Result<void> JobSource::adopt_built_image(const std::string& image) {
+Result<void> ProjectJobFile::adopt_built_image(const std::string& image) {
     if (!generated_ || generated_->application.kind != detect::Application::Kind::Container) {
         return {};
     }
@@ -193,17 +193,17 @@ Result<void> JobSource::adopt_built_image(const std::string& image) {
     return adopt_image_settings(context_, declared, *generated_);
 }
 
-bool JobSource::assumes_front_page() const {
+bool ProjectJobFile::assumes_front_page() const {
     return generated_ && !generated_->imported && generated_->options.health.empty() &&
            generated_->application.health == "/" &&
            generated_->application.kind != detect::Application::Kind::Site;
 }
 
-Result<void> JobSource::check_only_the_port() {
+Result<void> ProjectJobFile::check_only_the_port() {
     return generated_ ? cli::check_only_the_port(context_, *generated_) : Result<void>();
 }
 
-Result<LocalValues> JobSource::local_values(const std::string& name, Doc job, bool is_new_job)
+Result<LocalValues> ProjectJobFile::local_values(const std::string& name, Doc job, bool is_new_job)
     const {
     const release::VariableUse use = release::variable_use_of_job(job.value());
     std::vector<compose::Secret> secrets;
@@ -240,7 +240,7 @@ Result<LocalValues> JobSource::local_values(const std::string& name, Doc job, bo
 }
 
 /// Compose's ports listen on every address, so a local proxy would lose the service.
-void JobSource::warn_of_fixed_ports(Doc job) const {
+void ProjectJobFile::warn_of_fixed_ports(Doc job) const {
     for (const Doc group : job["TaskGroups"].list()) {
         for (const Doc port : group["Networks"].at(0)["ReservedPorts"].list()) {
             if (port["HostNetwork"].text() != "loopback") {
@@ -255,7 +255,7 @@ void JobSource::warn_of_fixed_ports(Doc job) const {
     }
 }
 
-void JobSource::print_notes(Doc job) const {
+void ProjectJobFile::print_notes(Doc job) const {
     if (project() != nullptr && !project()->remembered.empty()) {
         print_progress(
             context_,
@@ -297,7 +297,7 @@ void JobSource::print_notes(Doc job) const {
     }
 }
 
-void JobSource::warn_of_unmounted_volumes(Doc job) const {
+void ProjectJobFile::warn_of_unmounted_volumes(Doc job) const {
     const std::string dockerfile = dockerfile_of(context_, tree_, job);
     const detect::DockerfileInfo facts = detect::read_dockerfile(tree_.text(dockerfile));
     std::vector<std::string> paths = facts.volumes;
