@@ -309,8 +309,27 @@ private:
         });
     }
 
+    /// Failures less than a minute apart count as one, so it may date from an earlier deployment.
+    bool began_with_deployment(const model::CheckTrouble& check) const {
+        const WallTime start{deployment_->create_time};
+        const auto was_running_then = [&](const model::Deployment& earlier) {
+            return earlier.status == DeploymentStatus::Successful &&
+                   WallTime{earlier.create_time} <= check.since &&
+                   check.since <= WallTime{earlier.modify_time};
+        };
+        if (check.since >= start || check.at < start) {
+            return check.since >= start;
+        }
+        for (const model::Deployment& one : state_.deployments_of_job(job_.namespace_, job_.id)) {
+            if (was_running_then(one)) {
+                return true;
+            }
+        }
+        return false;
+    }
+
     bool is_caused_by_deployment(const AllocView& alloc, const model::CheckTrouble& check) const {
-        if (check.since < WallTime{deployment_->create_time}) {
+        if (!began_with_deployment(check)) {
             return false;
         }
         if (check.ended.is_zero()) {

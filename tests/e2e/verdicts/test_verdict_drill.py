@@ -188,21 +188,24 @@ def test_a_proxy_is_judged_only_after_the_deployment_of_its_backend(drill, job):
     drill.run(drill.served(later))
     try:
         until("both to be healthy", lambda: deployment(0).get("Status") == "successful" and drill.api.get(f"/v1/job/{later}/verdict")["Word"] == "healthy")
-        deploy(1, "503")
-        until("the new backend", lambda: deployment(1) and deployment(1)["TaskGroups"]["app"]["PlacedAllocs"])
-        answer_as_proxy(502)
-        # Notices are sent in the order of their events.
-        drill.answer(later, "500")
-        until("the later notice", lambda: notices(later))
-        assert not notices(job) and drill.api.get(f"/v1/job/{job}/verdict")["Word"] == "updating"
-        if job == "recovers":
-            answer_as_proxy(200)
-        drill.answer(f"{job}-1", "200")
-        if job == "recovers":
-            until("the deployment", lambda: deployment(1)["Status"] == "successful")
-            assert drill.api.get(f"/v1/job/{job}/verdict")["Word"] == "healthy" and not notices(job)
-        else:
-            until("the notice of the proxy", lambda: notices(job))
+        # The second failure follows the first within the time for which they count as one.
+        for version in (1, 2):
+            deploy(version, "503")
+            until("the new backend", lambda version=version: deployment(version) and deployment(version)["TaskGroups"]["app"]["PlacedAllocs"])
+            answer_as_proxy(502)
+            if version == 2:
+                # Notices are sent in the order of their events.
+                drill.answer(later, "500")
+                until("the later notice", lambda: notices(later))
+                assert not notices(job) and drill.api.get(f"/v1/job/{job}/verdict")["Word"] == "updating"
+            stays_broken = (job, version) == ("stays-broken", 2)
+            answer_as_proxy(502 if stays_broken else 200)
+            drill.answer(f"{job}-{version}", "200")
+            if stays_broken:
+                until("the notice of the proxy", lambda: notices(job))
+            else:
+                until("the deployment", lambda version=version: deployment(version)["Status"] == "successful")
+                assert drill.api.get(f"/v1/job/{job}/verdict")["Word"] == "healthy" and not notices(job)
     finally:
         for name in (job, later):
             drill.api.delete(f"/v1/job/{name}?purge=true")
