@@ -25,8 +25,12 @@ StringMap image_fetch_options(const TaskHookContext& c, const env::FetchArtifact
     if (is_array || fetch.options.contains("cache")) {
         out["cache"] = "true";
     }
-    const bool is_only_upload = c.alloc.job->meta.contains(model::kSubmittedMeta) &&
-                                c.task.artifacts.size() == 1 && c.group.tasks.size() == 1;
+    if (!c.alloc.job->meta.contains(model::kSubmittedMeta)) {
+        return out;
+    }
+    // It has the times of the uploaded files.
+    out["configuration"] = "true";
+    const bool is_only_upload = c.task.artifacts.size() == 1 && c.group.tasks.size() == 1;
     const bool is_sticky = c.group.ephemeral_disk &&
                            (c.group.ephemeral_disk->sticky || c.group.ephemeral_disk->migrate);
     if (!is_only_upload || is_sticky || !c.task.volume_mounts.empty()) {

@@ -2,18 +2,22 @@
 
 #include "api/images/manifest.h"
 #include "base/percent_encoding.h"
+#include "base/value_access.h"
 #include "drivers/artifacts/checksum.h"
 #include "drivers/artifacts/copy.h"
 #include "drivers/artifacts/download.h"
 #include "drivers/artifacts/git.h"
 #include "drivers/artifacts/object_store.h"
 #include "drivers/artifacts/source.h"
+#include "drivers/files/file_times.h"
 #include "drivers/files/task_paths.h"
 #include "drivers/files/upload_overlay.h"
 #include "drivers/files/uploaded_files.h"
 #include "io/clock.h"
+#include "io/files.h"
 #include "io/unique_fd.h"
 #include "io/url.h"
+#include "wire/value_json.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -166,9 +170,20 @@ private:
         if (!options_.fetch_image) {
             return fail(ErrorCode::Unimplemented, "this node does not support downloading images");
         }
-        return options_.fetch_image(work, folder_, stop_, [&](const std::string& layer) {
-            return extract_archive(layer, "tar.gz", to.base, to.relative, "", extract_);
-        });
+        bool is_configuration = work.options.contains("configuration");
+        std::string times;
+        const auto take = [&](const std::string& layer) -> Result<void> {
+            if (!std::exchange(is_configuration, false)) {
+                return extract_archive(layer, "tar.gz", to.base, to.relative, "", extract_);
+            }
+            NL_TRY(const Bytes text, io::read_file(layer));
+            NL_TRY(const Value configuration, wire::parse_json(text));
+            times = text_at(configuration, {"config", "Labels", kFileTimesLabel});
+            return {};
+        };
+        NL_TRY_VOID(options_.fetch_image(work, folder_, stop_, take));
+        apply_file_times(times, to.base, to.relative);
+        return {};
     }
 
     Result<void> fetch() {

@@ -49,6 +49,7 @@ struct ArtifactOptions {
     )>
         fetch_outputs{};
     /// Hands over the layers of an image on the servers ("image::NAME"), as files in `folder`.
+    /// With the option "configuration", the first file is the image's configuration.
     std::function<Result<void>(
         const env::FetchArtifact& work,
         const std::string& folder,

@@ -8,6 +8,7 @@
 #include "model/runs/output.h"
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -45,7 +46,10 @@ Result<std::string> sha256_of_file(const std::string& file);
 struct TakenFile {
     std::int64_t size{};
     std::string sha256;
-    NL_FIELDS(TakenFile, (1, size), (2, sha256))
+    /// Unset in the progress that an earlier release saved.
+    std::optional<std::int64_t> modify_time{};
+    bool is_executable{};
+    NL_FIELDS(TakenFile, (1, size), (2, sha256), (3, modify_time), (4, is_executable))
 };
 
 /// The progress of an upload, saved so that it can be resumed.

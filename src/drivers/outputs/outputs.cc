@@ -1,5 +1,6 @@
 #include "drivers/outputs/outputs.h"
 
+#include "drivers/files/file_times.h"
 #include "drivers/files/task_paths.h"
 #include "drivers/outputs/output_files.h"
 #include "io/files.h"
@@ -49,7 +50,12 @@ std::string summary_with_files(const OutputProgress& progress, const std::string
     }
     Value::List files;
     for (const auto& [name, file] : progress.taken) {
-        files.emplace_back(ValueMap{{"Name", name}, {"Size", file.size}, {"SHA256", file.sha256}});
+        ValueMap entry{{"Name", name}, {"Size", file.size}, {"SHA256", file.sha256}};
+        if (file.modify_time) {
+            entry["ModifyTime"] = *file.modify_time;
+            entry["Executable"] = file.is_executable;
+        }
+        files.emplace_back(std::move(entry));
     }
     ValueMap out = summary.as_map() != nullptr ? *summary.as_map() : ValueMap{};
     out.insert_or_assign("Files", std::move(files));
@@ -253,7 +259,12 @@ Result<std::string> Outputs::upload_files(
             saved = save_progress(directory, progress);
         }));
         NL_TRY_VOID(saved);
-        progress.taken[file.name] = {static_cast<std::int64_t>(what.st_size), std::move(sum)};
+        progress.taken[file.name] = {
+            .size = what.st_size,
+            .sha256 = std::move(sum),
+            .modify_time = modification_time(what).unix_ns,
+            .is_executable = (what.st_mode & S_IXUSR) != 0
+        };
         progress.current.clear();
         progress.upload = {};
         NL_TRY_VOID(save_progress(directory, progress));

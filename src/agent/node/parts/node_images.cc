@@ -84,7 +84,8 @@ Result<void> fetch_image_layers(
         );
     }
     // The first is the configuration.
-    for (auto layer = manifest.layers.begin() + 1; layer != manifest.layers.end(); ++layer) {
+    const int skipped = work.options.contains("configuration") ? 0 : 1;
+    for (auto layer = manifest.layers.begin() + skipped; layer != manifest.layers.end(); ++layer) {
         const auto download = [&](const std::string& to) {
             return download_layer(client, *layer, to, stop);
         };
