@@ -18,7 +18,13 @@ Query query_of_output(Doc file) {
     return query;
 }
 
-Result<void> download_output(Api& api, const std::string& job, Doc file, const std::string& to) {
+Result<void> download_output(
+    Api& api,
+    const std::string& job,
+    Doc file,
+    const std::string& to,
+    const std::function<Result<void>(const std::string&)>& prepare
+) {
     std::error_code error;
     const std::filesystem::path directory = std::filesystem::path(to).parent_path();
     std::filesystem::create_directories(directory, error);
@@ -42,7 +48,10 @@ Result<void> download_output(Api& api, const std::string& job, Doc file, const s
             fail(ErrorCode::Unavailable, "cannot write the file {}: {}", to, std::strerror(errno));
     } else if (got && size != file["Size"].integer()) {
         got = fail(ErrorCode::Unavailable, "received {} of {} bytes", size, file["Size"].integer());
-    } else if (got) {
+    } else if (got && prepare) {
+        got = prepare(partial);
+    }
+    if (got) {
         std::filesystem::rename(partial, to, error);
         if (!error) {
             return {};

@@ -2,6 +2,7 @@
 
 #include "crypto/hash.h"
 #include "io/files.h"
+#include "model/runs/output.h"
 #include "wire/value_json.h"
 
 #include <chrono>
@@ -28,14 +29,18 @@ void prune_download_records(const std::filesystem::path& directory) {
 
 }  // namespace
 
-DownloadRecord::DownloadRecord(const Environment& env, Doc job) {
+std::string user_cache_directory(const Environment& env) {
     std::string cache = env.variable("XDG_CACHE_HOME").value_or("");
     if (const std::string home = env.variable("HOME").value_or("");
         !cache.starts_with('/') && !home.empty()) {
         cache = home + "/.cache";
     }
-    if (cache.starts_with('/')) {
-        path_ = cache + "/nomad-lite/results/" + hex_encode(crypto::sha256(job["ID"].text()));
+    return cache.starts_with('/') ? cache + "/nomad-lite" : "";
+}
+
+DownloadRecord::DownloadRecord(const Environment& env, Doc job) {
+    if (const std::string cache = user_cache_directory(env); !cache.empty()) {
+        path_ = cache + "/results/" + hex_encode(crypto::sha256(job["ID"].text()));
     }
 }
 
@@ -55,6 +60,28 @@ Value::List DownloadRecord::read() const {
     for (std::string line; std::getline(in, line);) {
         if (auto files = parse_json(line); files && !Doc(*files).list().empty()) {
             out.push_back(std::move(*files));
+        }
+    }
+    return out;
+}
+
+std::set<std::pair<std::string, std::string>> DownloadRecord::read_without_paths(
+    const Environment& env
+) {
+    std::set<std::pair<std::string, std::string>> out;
+    const std::string cache = user_cache_directory(env);
+    if (cache.empty()) {
+        return out;
+    }
+    const std::string directory = cache + "/results/";
+    for (const std::string& name :
+         io::list_directory(directory).value_or(std::vector<std::string>())) {
+        std::ifstream in(directory + name);
+        for (std::string line; std::getline(in, line) && !line.contains("\"LocalPath\"");) {
+            const Value files = parse_json(line).value_or(Value());
+            for (const Doc file : Doc(files).list()) {
+                out.emplace(model::output_short_name(file["Name"].text()), file["SHA256"].text());
+            }
         }
     }
     return out;

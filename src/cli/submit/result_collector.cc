@@ -4,13 +4,15 @@
 #include "cli/deploy/deploy_output.h"
 #include "cli/output/one_line.h"
 #include "cli/runs/output_download.h"
-#include "cli/submit/submitted_files.h"
+#include "drivers/files/file_times.h"
 #include "drivers/outputs/output_files.h"
 #include "model/runs/omitted_links.h"
 #include "model/runs/output.h"
 #include "model/runs/submitted.h"
 
+#include <fcntl.h>
 #include <fmt/ranges.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -35,6 +37,17 @@ bool is_result(Doc file) {
            file["Name"].text() != model::kOutputSummary;
 }
 
+/// Older nodes store neither attribute, and some file systems take neither.
+void apply_stored_attributes(Doc stored, const std::string& path) {
+    if (struct stat file{}; stored["Executable"].flag() && ::stat(path.c_str(), &file) == 0) {
+        // Those whom the umask lets read the file may also run it.
+        ::chmod(path.c_str(), file.st_mode | ((file.st_mode & 0444U) >> 2U));
+    }
+    if (!stored["ModifyTime"].is_null()) {
+        drivers::set_modification_time(AT_FDCWD, path, WallTime{stored["ModifyTime"].integer()});
+    }
+}
+
 }  // namespace
 
 ResultCollector::ResultCollector(const Context& context, Api& api, Doc job, std::string directory)
@@ -43,13 +56,8 @@ ResultCollector::ResultCollector(const Context& context, Api& api, Doc job, std:
       job_(job["ID"].text()),
       group_(job["TaskGroups"].at(0)),
       directory_(std::move(directory)),
-      record_(context.env(), job) {
-    for (const Value& files : record_.read()) {
-        for (const Doc file : Doc(files).list()) {
-            downloaded_[{attempt_of(file).second, result_name(file)}] = file["SHA256"].text();
-        }
-    }
-}
+      record_(context.env(), job),
+      files_(context, directory_) {}
 
 ResultCollector::Attempt ResultCollector::attempt_of(Doc file) {
     return {
@@ -106,9 +114,7 @@ Result<void> ResultCollector::claim_paths(std::int64_t index, const Value::List&
             continue;
         }
         // The first item's file was saved before its name turned out to be ambiguous.
-        std::error_code error;
-        std::filesystem::rename(before, path_of(first, name), error);
-        if (error) {
+        if (!files_.rename(before, path_of(first, name))) {
             complete_.erase(first);
         } else {
             written_.insert(path_of(first, name));
@@ -126,38 +132,13 @@ Result<void> ResultCollector::note_omitted_links(Doc file) {
     return {};
 }
 
-Result<void> ResultCollector::keep_edited(std::int64_t index, Doc file, const std::string& path) {
-    const auto earlier = downloaded_.extract({index, result_name(file)});
-    if (earlier.empty() ||
-        drivers::sha256_of_file(path).value_or(earlier.mapped()) == earlier.mapped()) {
-        return {};
-    }
-    // Beside the results, it would become an input of the next command.
-    const std::filesystem::path kept =
-        std::filesystem::path(directory_) / kEditedResultsDirectory /
-        fmt::format(
-            "{}.{}", std::filesystem::path(path).filename().string(), context_.env().now().unix_ns
-        );
-    std::error_code error;
-    std::filesystem::create_directory(kept.parent_path(), error);
-    std::filesystem::rename(path, kept, error);
-    if (error) {
-        downloaded_[earlier.key()] = earlier.mapped();
-        return failure("cannot move the edited {} aside: {}", path, error.message());
-    }
-    context_.ui().warn(fmt::format(
-        "{} was edited after its download. That version is now {}.", path, kept.string()
-    ));
-    return {};
-}
-
-Result<StringMap> ResultCollector::read_checksums(const Value::List& files) {
-    StringMap out;
+Result<Value::Map> ResultCollector::read_summary(const Value::List& files) {
+    Value::Map out;
     for (const Doc file : files) {
         if (file["Name"].text() == model::kOutputSummary) {
             NL_TRY(const Value summary, api_.get({"job", job_, "outputs"}, query_of_output(file)));
             for (const Doc one : Doc(summary)["Files"].list()) {
-                out[one["Name"].text()] = one["SHA256"].text();
+                out[one["Name"].text()] = one.map();
             }
         }
     }
@@ -168,7 +149,7 @@ Result<void> ResultCollector::download(
     std::int64_t index, const Value::List& files, bool keeps_existing
 ) {
     NL_TRY_VOID(claim_paths(index, files));
-    NL_TRY(StringMap checksums, keeps_existing ? read_checksums(files) : StringMap());
+    NL_TRY(Value::Map summary, read_summary(files));
     Value::List recorded;
     for (const Doc file : files) {
         Value::Map& entry = *recorded.emplace_back(file.map()).as_map();
@@ -179,12 +160,19 @@ Result<void> ResultCollector::download(
             continue;
         }
         const std::string path = path_of(index, result_name(file));
-        if (!keeps_existing || drivers::sha256_of_file(path) != checksums[file["Name"].text()]) {
-            NL_TRY_VOID(keep_edited(index, file, path));
-            NL_TRY_VOID(download_output(api_, job_, file, path));
+        const Doc stored(summary[file["Name"].text()]);
+        std::string checksum = stored["SHA256"].text();
+        const auto prepare = [&](const std::string& partial) -> Result<void> {
+            NL_TRY(checksum, drivers::sha256_of_file(partial));
+            apply_stored_attributes(stored, partial);
+            return files_.prepare(path, checksum);
+        };
+        if (!keeps_existing || drivers::sha256_of_file(path) != checksum) {
+            NL_TRY_VOID(download_output(api_, job_, file, path, prepare));
             written_.insert(path);
         }
-        entry["SHA256"] = drivers::sha256_of_file(path).value_or("");
+        entry["SHA256"] = checksum;
+        entry["LocalPath"] = path;
     }
     record_.add(recorded);
     complete_.insert(index);

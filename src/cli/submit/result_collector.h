@@ -5,6 +5,7 @@
 
 #include "cli/context.h"
 #include "cli/submit/download_record.h"
+#include "cli/submit/result_files.h"
 
 #include <cstdint>
 #include <map>
@@ -42,10 +43,8 @@ private:
     Result<void> claim_paths(std::int64_t index, const Value::List& files);
     std::string path_of(std::int64_t index, const std::string& name) const;
     Result<void> note_omitted_links(Doc file);
-    /// Moves a result aside that has changed since its download.
-    Result<void> keep_edited(std::int64_t index, Doc file, const std::string& path);
-    /// Returns the SHA-256 of each of an item's results, by its stored name.
-    Result<StringMap> read_checksums(const Value::List& files);
+    /// Returns the summary's entry for each of an item's results, by its stored name.
+    Result<Value::Map> read_summary(const Value::List& files);
     Result<void> download(std::int64_t index, const Value::List& files, bool keeps_existing);
     /// Returns the items whose results are missing.
     std::vector<Doc> download_remaining(const Value::List& items);
@@ -59,8 +58,7 @@ private:
     const Doc group_;
     const std::string directory_;
     DownloadRecord record_;
-    /// The checksum of each result that an earlier command has downloaded, by item and name.
-    std::map<std::pair<std::int64_t, std::string>, std::string> downloaded_;
+    ResultFiles files_;
     WallTime next_poll_;
     /// The indexes of the items that return each file name.
     std::map<std::string, std::set<std::int64_t>> producers_;

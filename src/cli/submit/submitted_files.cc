@@ -51,6 +51,11 @@ Result<std::vector<std::string>> match_input_pattern(
         return std::vector{strings::clean_path(pattern)};
     }
     NL_TRY_OR(auto paths, glob_paths(directory, pattern), "-each \"{}\"", pattern);
+    if (!pattern.contains(kEditedResultsDirectory)) {
+        std::erase_if(paths, [](const std::string& path) {
+            return std::ranges::count(strings::split(path, "/"), kEditedResultsDirectory) > 0;
+        });
+    }
     if (pattern.ends_with("**")) {
         // A directory would repeat the files in it.
         std::erase_if(paths, [&](const std::string& path) {

@@ -10,7 +10,7 @@
 
 namespace nl::cli {
 
-/// Has the results that the user had edited before they were downloaded again. It is not uploaded.
+/// Has the user's files that results have replaced. It is not uploaded.
 inline constexpr const char* kEditedResultsDirectory = ".edited-results";
 
 struct SubmittedFiles {
