@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <cstring>
 #include <filesystem>
 #include <utility>
@@ -204,7 +205,9 @@ private:
         NL_TRY_VOID(check_root_exists());
         NL_TRY_VOID(make_parents(root_, name, -1, -1));
         const Place at = place_of(name);
-        const std::string beside = at.last + std::string(kUnfinished);
+        // The files of one directory are written one at a time, so a shortened name is unique too.
+        const std::string beside =
+            at.last.substr(0, NAME_MAX - kUnfinished.size()) + std::string(kUnfinished);
         NL_TRY(const int opened, open_beneath(root_, at.folder, O_RDONLY | O_DIRECTORY, 0));
         const io::UniqueFd folder(opened);
         const io::UniqueFd to(openat(
