@@ -146,6 +146,8 @@ struct FetchAllocData {
 /// Mounts of an allocation that has ended go; its files stay.
 struct ReleaseAllocDir {
     Uuid alloc;
+    /// The task of a successful submission, whose temporary files are deleted, or "".
+    std::string succeeded_task{};
 };
 
 /// Bytes that the allocation takes on the disk without its logs, as decimal text.

@@ -11,6 +11,7 @@
 #include "model/job/change_modes.h"
 #include "model/job/published_delay.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitted.h"
 
 #include <algorithm>
 #include <utility>
@@ -125,7 +126,15 @@ void AllocRunner::start(RunnerContext& c, bool previous_ran_here) {
 void AllocRunner::release_directory(RunnerContext& c) {
     released_ = true;
     release_ticket_ = c.tickets.issue(alloc_->id);
-    c.out.files.push_back({*release_ticket_, env::ReleaseAllocDir{alloc_->id}});
+    env::ReleaseAllocDir work{alloc_->id};
+    if (tasks_.size() == 1 && alloc_->job->meta.contains(model::kSubmittedMeta)) {
+        const TaskRunner& runner = *tasks_.front();
+        const bool was_stopped = std::ranges::count(runner.state().events, "Killed", &model::TaskEvent::type) > 0;
+        if (!runner.state().failed && !was_stopped && runner.task().volume_mounts.empty()) {
+            work.succeeded_task = runner.task().name;
+        }
+    }
+    c.out.files.push_back({*release_ticket_, std::move(work)});
 }
 
 void AllocRunner::update(RunnerContext& c, std::shared_ptr<const model::Allocation> alloc) {

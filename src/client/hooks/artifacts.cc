@@ -39,8 +39,8 @@ StringMap image_fetch_options(const TaskHookContext& c, const env::FetchArtifact
     if (has_images(c.task.driver) && !fetch.chown) {
         out["any_user"] = "true";
     }
+    out["discard"] = "true";
     if (is_array) {
-        out["discard"] = "true";
         // A container engine may not see the agent's mounts, and a command without isolation may
         // rename or link the node's files into its directory, which needs one file system.
         if (c.task.driver == "exec" && fetch.destination == "local/" && fetch.source.contains("@sha256:")) {

@@ -132,6 +132,10 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::ReleaseAllocDir& work) {
     }
     release(work.alloc);
     delete_uploaded_files(alloc_dir(work.alloc));
+    if (is_task_name(work.succeeded_task)) {
+        delete_unchanged_copies(alloc_dir(work.alloc));
+        delete_temporary_files(alloc_dir(work.alloc), work.succeeded_task);
+    }
     return Bytes{};
 }
 

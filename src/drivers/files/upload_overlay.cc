@@ -1,6 +1,7 @@
 #include "drivers/files/upload_overlay.h"
 
 #include "crypto/hash.h"
+#include "drivers/files/file_times.h"
 #include "drivers/files/task_paths.h"
 #include "io/files.h"
 
@@ -12,6 +13,7 @@
 #include <chrono>
 #include <ctime>
 #include <filesystem>
+#include <fstream>
 #include <thread>
 
 namespace nl::drivers {
@@ -31,6 +33,8 @@ constexpr const char* kPartialUploadTree = "/partial";
 /// In an allocation: the kernel's work directory, and a symlink to the mount point.
 constexpr const char* kOverlayWork = "/.upload-work";
 constexpr const char* kOverlayLink = "/.upload-overlay";
+/// In an allocation: a symlink to the unpacked upload.
+constexpr const char* kOverlayLowerLink = "/.upload-lower";
 
 /// Copying less costs no more than the sync that unmounting an overlay causes.
 constexpr std::uintmax_t kSharedUploadBytesMin = 1 << 20;
@@ -100,6 +104,29 @@ Result<void> unpack_shared_upload(const std::string& entry, const SharedUpload& 
     return unpacked ? io::write_file_atomic(tree, "") : unpacked;
 }
 
+bool is_unchanged_copy(const fs::path& copy, const fs::path& original) {
+    struct stat a{};
+    struct stat b{};
+    const bool looks_unchanged = ::lstat(copy.c_str(), &a) == 0 && S_ISREG(a.st_mode) &&
+                                 ::lstat(original.c_str(), &b) == 0 && a.st_mode == b.st_mode &&
+                                 a.st_size == b.st_size &&
+                                 modification_time(a) == modification_time(b);
+    if (!looks_unchanged) {
+        return false;
+    }
+    // A program can set the time back.
+    constexpr std::size_t kChunkBytes = 64 << 10;
+    std::ifstream first(copy, std::ios::binary);
+    std::ifstream second(original, std::ios::binary);
+    std::string left(kChunkBytes, '\0');
+    std::string right(kChunkBytes, '\0');
+    while (first && second && left == right) {
+        first.read(left.data(), std::ssize(left));
+        second.read(right.data(), std::ssize(right));
+    }
+    return first.eof() && second.eof() && left == right;
+}
+
 }  // namespace
 
 Result<bool> mount_upload(const SharedUpload& upload) {
@@ -144,6 +171,8 @@ Result<bool> mount_upload(const SharedUpload& upload) {
     if (::symlink(upload.directory.c_str(), link.c_str()) != 0 && errno != EEXIST) {
         return from_errno(link, errno);
     }
+    fs::remove(upload.alloc_dir + kOverlayLowerLink, ignored);
+    fs::create_symlink(entry + kUploadTree, upload.alloc_dir + kOverlayLowerLink, ignored);
     return mount_overlay_of(entry + kUploadTree, upload) ? Result<bool>(true)
                                                          : from_errno(upload.directory, errno);
 }
@@ -172,6 +201,22 @@ io::UniqueFd unmount_upload(const std::string& alloc_dir) {
     }
     ::unlink((alloc_dir + kUploadUsers).c_str());
     return overlay;
+}
+
+void delete_unchanged_copies(const std::string& alloc_dir) {
+    std::error_code error;
+    const fs::path lower = fs::read_symlink(alloc_dir + kOverlayLowerLink, error);
+    const fs::path upper = fs::read_symlink(alloc_dir + kOverlayLink, error);
+    if (lower.empty() || upper.empty() || open_upload_overlay(alloc_dir)) {
+        return;
+    }
+    for (fs::recursive_directory_iterator at(upper, error); !error && at != fs::end(at);
+         at.increment(error)) {
+        if (is_unchanged_copy(at->path(), lower / at->path().lexically_relative(upper))) {
+            ::unlink(at->path().c_str());
+        }
+    }
+    fs::remove(alloc_dir + kOverlayLowerLink, error);
 }
 
 void delete_unused_uploads(const std::string& alloc_root) {

@@ -32,6 +32,9 @@ bool uses_upload_overlay(const std::string& alloc_dir);
 io::UniqueFd open_upload_overlay(const std::string& alloc_dir);
 /// Detaches the overlay. Closing the result syncs its file system, which may take long.
 io::UniqueFd unmount_upload(const std::string& alloc_dir);
+/// Deletes the files that the overlay copied but the task did not change, such as a database that
+/// it opened for writing and only read. Call it right after unmount_upload().
+void delete_unchanged_copies(const std::string& alloc_dir);
 /// Deletes the uploads that no allocation in `alloc_root` has used for a while.
 void delete_unused_uploads(const std::string& alloc_root);
 

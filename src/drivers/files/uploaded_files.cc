@@ -101,4 +101,18 @@ void delete_uploaded_files(const std::string& alloc_dir) {
     ::unlink((alloc_dir + kUploadRecord).c_str());
 }
 
+void delete_temporary_files(const std::string& alloc_dir, const std::string& task) {
+    const io::UniqueFd tmp(
+        open_beneath(alloc_dir, task + "/tmp", O_RDONLY | O_DIRECTORY | O_NOFOLLOW, 0).value_or(-1)
+    );
+    if (!tmp) {
+        return;
+    }
+    const std::string path = fmt::format("/proc/self/fd/{}/", tmp.get());
+    for (const std::string& name : io::list_directory(path).value_or(std::vector<std::string>())) {
+        std::error_code ignored;
+        std::filesystem::remove_all(path + name, ignored);
+    }
+}
+
 }  // namespace nl::drivers

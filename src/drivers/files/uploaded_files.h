@@ -15,5 +15,7 @@ void make_directories_writable(const std::string& directory);
 Result<void> record_uploaded_files(const std::string& alloc_dir, const std::string& directory);
 /// Deletes the recorded files that are unchanged. The others go with the allocation.
 void delete_uploaded_files(const std::string& alloc_dir);
+/// Empties the private /tmp of a task that has exited.
+void delete_temporary_files(const std::string& alloc_dir, const std::string& task);
 
 }  // namespace nl::drivers
