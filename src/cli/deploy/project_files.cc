@@ -2,6 +2,7 @@
 
 #include "agent/images/layer_files.h"
 #include "base/strings.h"
+#include "cli/deploy/python_packages.h"
 #include "cli/result.h"
 #include "detect/application.h"
 #include "expr/capture_adapter.h"
@@ -220,7 +221,8 @@ private:
             excluded_.push_back(path);
             return {};
         }
-        if (is_private_key(head)) {
+        // Packages such as Tornado publish keys for their tests.
+        if (is_private_key(head) && !is_in_python_package(directory_, path)) {
             return failure(
                 "{} is a private key, and anyone with access to the image could read it: add it to "
                 ".dockerignore, and pass it to the job with nomad-lite var put",
