@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "model/runs/steps.h"
 #include "sched/assemble.h"
+#include "sched/place/items_per_core.h"
 #include "sched/place/placer.h"
 #include "sched/placements.h"
 #include "sched/rebalance.h"
@@ -124,6 +125,22 @@ bool is_settled_item(const state::AllocView& alloc, const model::Job& job) {
            !details.desired_transition.force_reschedule.value_or(false);
 }
 
+/// Returns 0 if the group's own `max_parallel` applies.
+std::int64_t default_item_limit(
+    const state::Snapshot& snapshot, const model::Job& job, std::span<const ExistingAlloc> allocs
+) {
+    if (!runs_one_item_per_core(snapshot, job)) {
+        return 0;
+    }
+    std::vector<Uuid> busy_nodes;
+    for (const ExistingAlloc& alloc : allocs) {
+        if (!model::is_terminal(alloc.client) && alloc.desired == model::AllocDesiredStatus::Run && !alloc.migrate) {
+            busy_nodes.push_back(alloc.node_id);
+        }
+    }
+    return items_per_core_limit(snapshot, job, busy_nodes);
+}
+
 struct CountPass {
     model::Plan plan;
     /// The groups that have optional canaries, and something that did not fit.
@@ -193,7 +210,8 @@ CountPass run_count_pass(
          .history = read_history(in.snapshot, job.get()),
          .reused_items = [&](std::string_view group, const model::RunStep* step
                          ) { return state::reused_items(in.snapshot.tables(), *job, group, step); },
-         .settled_items = settled}
+         .settled_items = settled,
+         .max_parallel = is_array ? default_item_limit(in.snapshot, *job, allocs) : 0}
     );
     if (const auto older = older_versions_placed(changes, job.get()); !older.empty()) {
         placer.emplace(in, *job, rng, older);

@@ -10,10 +10,13 @@
 #include "cli/submit/submitted_files.h"
 #include "cli/submit/submitted_job.h"
 #include "cli/submit/submitter_environment.h"
+#include "drivers/files/file_times.h"
 #include "io/entropy.h"
+#include "model/runs/submitted.h"
 
 #include <algorithm>
 #include <filesystem>
+#include <ranges>
 
 namespace nl::cli {
 namespace {
@@ -146,8 +149,13 @@ Result<void> limit_to_cores(const Context& context, Api& api, Submission& submis
             total += cores;
         }
     }
-    if (!submission.limits.max_parallel && total > 0 && total < std::ssize(submission.inputs)) {
-        submission.limits.max_parallel = total;
+    if (submission.limits.max_parallel || nodes.is_null()) {
+        return {};
+    }
+    // Only older servers apply this number.
+    submission.limits.max_parallel = total > 0 ? total : std::ssize(submission.inputs);
+    submission.has_default_limit = true;
+    if (total > 0 && total < std::ssize(submission.inputs)) {
         print_progress(
             context,
             fmt::format(
@@ -159,13 +167,69 @@ Result<void> limit_to_cores(const Context& context, Api& api, Submission& submis
     return {};
 }
 
+void warn_of_unenforced_memory(const Context& context, Api& api, const std::string& driver) {
+    constexpr std::size_t kNodesReadMax = 10;
+    if (!context.flags().given("memory")) {
+        return;
+    }
+    if (driver == "raw_exec") {
+        context.ui().warn("With raw_exec, -memory is reserved but not enforced.");
+        return;
+    }
+    const Value nodes = api.get_for_display({"nodes"});
+    for (const Doc stub : Doc(nodes).list() | std::views::take(kNodesReadMax)) {
+        const Value node = api.get_for_display({"node", stub["ID"].text()});
+        if (Doc(node)["Attributes"]["os.cgroups.memory"].text() == "false") {
+            context.ui().warn(fmt::format(
+                "On node {}, -memory is reserved but not enforced, because its kernel has no "
+                "memory cgroup.",
+                stub["Name"].text()
+            ));
+        }
+    }
+}
+
+void warn_of_other_placeholders(const Context& context) {
+    const std::string line = join(context.arguments(), " ");
+    for (const char* placeholder : {"{.}", "{/}", "{/.}"}) {
+        if (context.flags().given("each") && line.contains(placeholder)) {
+            context.ui().warn(fmt::format(
+                "Only {{}} is replaced with the input, so the command gets {} as it is.",
+                placeholder
+            ));
+        }
+    }
+}
+
+std::string uploaded_file_times(
+    const std::string& directory, const std::vector<ProjectEntry>& entries
+) {
+    std::string out;
+    for (std::size_t i = 0; i < entries.size(); ++i) {
+        const std::string& path = entries[i].path;
+        // The time of a directory that has only results would make every upload a new one.
+        const bool is_empty_directory =
+            entries[i].kind == ProjectEntry::Kind::Directory &&
+            (i + 1 == entries.size() || !entries[i + 1].path.starts_with(path + "/"));
+        struct stat file{};
+        if (!is_empty_directory &&
+            ::lstat(fmt::format("{}/{}", directory, path).c_str(), &file) == 0) {
+            out += drivers::file_time_line(path, drivers::modification_time(file));
+        }
+    }
+    return out;
+}
+
 Result<void> upload_submitted_files(
     const Context& context, Api& api, const SubmittedFiles& files, Submission& submission
 ) {
     const agent::ImageClient client = image_client(api);
+    const Value::Map labels{
+        {drivers::kFileTimesLabel, uploaded_file_times(files.directory, *files.upload)}
+    };
     NL_TRY_OR(
         const SentImage sent,
-        pack_and_send(files.directory, *files.upload, false, kSubmissionImageName, client),
+        pack_and_send(files.directory, *files.upload, false, kSubmissionImageName, client, labels),
         "Error uploading {}",
         files.directory
     );
@@ -219,6 +283,8 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
         NL_TRY_VOID(upload_submitted_files(context, *api, files, submission));
     }
     warn_of_ignored_environment(context, *environment);
+    warn_of_unenforced_memory(context, *api, driver);
+    warn_of_other_placeholders(context);
     NL_TRY(const std::string file, submission_file(submission));
     if (context.on("print")) {
         context.ui().raw(file);
@@ -263,6 +329,20 @@ Result<SubmittedJob> read_submitted_job(const Context& context, Api& api, const 
     return out;
 }
 
+/// A limit that equals the default would otherwise be taken for it.
+Result<void> record_explicit_limit(Api& api, Doc job, const ItemLimits& limits) {
+    if (!limits.max_parallel ||
+        job["Meta"][model::kDefaultParallelMeta].text() != std::to_string(*limits.max_parallel)) {
+        return {};
+    }
+    const Value::Map event{
+        {"Target", Value::Map{{"Group", job["TaskGroups"].at(0)["Name"].text()}}},
+        {"Message", std::string(model::kExplicitParallelMessage)}
+    };
+    NL_TRY_VOID(api.put({"job", job["ID"].text(), "scale"}, {}, event));
+    return {};
+}
+
 Result<int> run_cluster_job_submit(Context& context) {
     if (const std::string problem = submit_usage_problem(context); !problem.empty()) {
         return context.usage_error(problem);
@@ -282,6 +362,12 @@ Result<int> run_cluster_job_submit(Context& context) {
     }
     NL_TRY_VOID_OR(
         discard_lost_results(context, *api, submitted), "Error checking the earlier results"
+    );
+    warn_of_unenforced_memory(
+        context, *api, Doc(submitted.job)["TaskGroups"].at(0)["Tasks"].at(0)["Driver"].text()
+    );
+    NL_TRY_VOID_OR(
+        record_explicit_limit(*api, submitted.job, *limits), "Error setting -max-parallel"
     );
     change_item_limits(submitted.job, *limits);
     submitted.job.as_map()->insert_or_assign("Stop", false);

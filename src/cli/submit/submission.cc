@@ -315,10 +315,14 @@ Result<std::string> submission_file(const Submission& submission) {
     compose::HclBody file;
     compose::HclBody& job = file.block("job", {submission.id});
     job.set_text("type", "batch");
-    job.block("meta").set_text(
+    compose::HclBody& meta = job.block("meta");
+    meta.set_text(
         model::kSubmittedMeta,
         submission.waits ? model::kSubmittedToWait : model::kSubmittedDetached
     );
+    if (submission.has_default_limit) {
+        meta.set_text(model::kDefaultParallelMeta, std::to_string(limits.max_parallel.value_or(0)));
+    }
     if (!submission.inputs.empty() || !submission.collect.empty()) {
         job.block("retain").set_text("age", short_duration(kSubmissionRetention));
     }

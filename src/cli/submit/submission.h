@@ -45,6 +45,8 @@ struct Submission {
     StringMap environment{};
     /// The cores of the nodes over which the items are spread, by their IDs.
     Map<std::int64_t> node_cores{};
+    /// The user did not choose `limits.max_parallel`, so it follows the eligible nodes.
+    bool has_default_limit{};
 };
 
 /// Returns a job ID made of the name of the command's script or program, and `suffix`.

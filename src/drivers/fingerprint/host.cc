@@ -235,6 +235,13 @@ void add_system(const HostOptions& options, model::Node& node) {
     std::ifstream controllers("/sys/fs/cgroup/cgroup.controllers");
     node.attributes["unique.cgroup.version"] = controllers.good() ? "v2" : "v1";
     node.attributes["os.cgroups.version"] = controllers.good() ? "2" : "1";
+    std::string names;
+    const bool limits_memory = std::getline(controllers, names)
+                                   ? names.contains("memory")
+                                   : ::access("/sys/fs/cgroup/memory", F_OK) == 0;
+    if (!limits_memory) {
+        node.attributes["os.cgroups.memory"] = "false";
+    }
     // Asked without rules and with this flag, the kernel says which version it speaks.
     constexpr unsigned kAskVersion = 1;
     if (const long landlock = ::syscall(kLandlockCreateRuleset, nullptr, 0, kAskVersion);

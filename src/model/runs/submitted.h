@@ -10,6 +10,13 @@ inline constexpr const char* kSubmittedMeta = "nomad_lite_submit";
 inline constexpr const char* kSubmittedToWait = "wait";
 inline constexpr const char* kSubmittedDetached = "detach";
 
+/// The key in the job's meta that has the default `max_parallel`, which older servers apply. While
+/// the group has that value, the limit is one item for each core of the eligible nodes.
+inline constexpr const char* kDefaultParallelMeta = "nomad_lite_default_parallel";
+/// The message of the scaling event, without a count, that makes even that value explicit. Removing
+/// the key would restart the running items.
+inline constexpr std::string_view kExplicitParallelMessage = "job submit has set max_parallel";
+
 /// The message of the scaling event, without a count, that the command adds when it shows a failure
 /// to its user. Unlike a change of the job, that starts no new run.
 inline constexpr std::string_view kFailureSeenMessage =

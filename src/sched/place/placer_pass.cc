@@ -6,6 +6,7 @@
 #include "sched/assign/devices.h"
 #include "sched/feasible/operators.h"
 #include "sched/reconcile/update_kind.h"
+#include "sched/place/items_per_core.h"
 
 #include <algorithm>
 #include <cmath>
@@ -15,6 +16,9 @@
 namespace nl::sched {
 
 namespace {
+
+/// Makes one free core outweigh the other parts of a node's score.
+constexpr double kFreeCoreWeight = 2;
 
 /// What each value of the attribute is to have of `count`, by its number.
 void share_out(
@@ -66,6 +70,14 @@ Spread Placer::make_spread(const model::Job& job, const model::TaskGroup& group,
         }
     }
     const std::uint32_t n = candidates_.size();
+    // The block that `job submit` writes for older servers has the nodes of the submission's time.
+    static const model::Spread kByNode{.attribute = "${node.unique.id}"};
+    const bool follows_cores =
+        n > 1 && runs_one_item_per_core(snapshot_, job) && !has_affinities(job, group) &&
+        std::ranges::all_of(blocks, [](const auto* block) { return block->attribute == kByNode.attribute; });
+    if (follows_cores) {
+        blocks = {&kByNode};
+    }
     std::vector<SpreadAttribute> attributes;
     for (const model::Spread* block : blocks) {
         SpreadAttribute a;
@@ -106,7 +118,17 @@ Spread Placer::make_spread(const model::Job& job, const model::TaskGroup& group,
                 a.used[number(*value)] += sign;
             }
         }
-        if (!a.even) {
+        if (follows_cores) {
+            a.even = false;
+            a.desired.assign(a.used.size(), 0);
+            a.unnamed.assign(a.used.size(), 0);
+            for (std::uint32_t i = 0; i < n; ++i) {
+                // The half makes the score positive exactly while a core is free.
+                const double desired = static_cast<double>(core_count(candidates_.node(i))) + 0.5;
+                a.desired.at(a.value_of_node[i]) = desired;
+                a.weight_share = std::max(a.weight_share, desired * kFreeCoreWeight);
+            }
+        } else if (!a.even) {
             share_out(*block, group.count, numbers, a);
             std::vector<std::uint8_t> is_open(a.used.size());
             for (std::uint32_t i = 0; i < n; ++i) {

@@ -200,6 +200,8 @@ struct ReconcileInput {
         reused_items{};
     /// Of a job with one group: the indexes of complete items that are left out of `allocs`.
     std::span<const std::uint32_t> settled_items{};
+    /// Of a job with one group: unless it is 0, this replaces the group's `max_parallel`.
+    std::int64_t max_parallel{};
 };
 
 Changes reconcile(const ReconcileInput& input);

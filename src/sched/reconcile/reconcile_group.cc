@@ -58,7 +58,8 @@ void Reconciler::keep_places(GroupPass& pass) {
     const bool from_run = step_ != nullptr && pass.group.each.as_string() != nullptr;
     const std::int64_t count = from_run ? step_->count : pass.versions.count();
     pass.places.count = static_cast<std::size_t>(std::max<std::int64_t>(count, 0));
-    pass.parallel = parallel_room(pass.group, sorted, pass.places.count);
+    const std::int64_t limit = in_.max_parallel > 0 ? in_.max_parallel : pass.group.max_parallel;
+    pass.parallel = parallel_room(limit, sorted, pass.places.count);
     if (batch_ && in_.reused_items) {
         for (const model::ReusedItem& item : in_.reused_items(pass.group.name, step_)) {
             static_cast<void>(item.index < pass.places.count && pass.places.claim(item.index));

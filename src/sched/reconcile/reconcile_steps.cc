@@ -66,12 +66,10 @@ bool Reconciler::is_earlier_attempt(const Alloc& alloc) const {
              alloc.desired == AllocDesiredStatus::Run);
 }
 
-std::size_t Reconciler::parallel_room(
-    const model::TaskGroup& group, const Sorted& sorted, std::size_t count
-) {
+std::size_t Reconciler::parallel_room(std::int64_t limit, const Sorted& sorted, std::size_t count) {
     // Replacements of existing allocations are not limited.
     const std::size_t all = count + sorted.reschedule.size() + sorted.lost.size();
-    if (group.max_parallel <= 0) {
+    if (limit <= 0) {
         return all;
     }
     std::int64_t live = 0;
@@ -79,7 +77,7 @@ std::size_t Reconciler::parallel_room(
         live +=
             std::ranges::count_if(*list, [](const Alloc* alloc) { return !is_finished(*alloc); });
     }
-    return static_cast<std::size_t>(std::max<std::int64_t>(group.max_parallel - live, 0));
+    return static_cast<std::size_t>(std::max<std::int64_t>(limit - live, 0));
 }
 
 bool Reconciler::end_group(const model::TaskGroup& group, const Allocs& all) {

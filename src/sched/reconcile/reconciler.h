@@ -160,7 +160,7 @@ private:
     void keep_serving(GroupPass& pass);
     /// How many more may be placed beside those that run, by the group's max_parallel.
     static std::size_t parallel_room(
-        const model::TaskGroup& group, const Sorted& sorted, std::size_t count
+        std::int64_t limit, const Sorted& sorted, std::size_t count
     );
 
     // reconcile_sort.cc

@@ -2,6 +2,7 @@
 
 #include "model/allocation/task_event_words.h"
 #include "model/runs/steps.h"
+#include "sched/place/items_per_core.h"
 #include "sched/reconcile/reschedule.h"
 #include "server/evals/parent_gates.h"
 #include "server/nodes/node_evals.h"
@@ -193,6 +194,8 @@ void Steps::applied(const state::Effects& effects, const state::Snapshot& snapsh
     for (const state::Change& change : effects.changes) {
         if (change.table == state::TableId::Services) {
             outside_changed(change.namespace_, "");
+        } else if (change.table == state::TableId::Nodes) {
+            node_changed(change.id, snapshot);
         } else if (change.table == state::TableId::Jobs || change.table == state::TableId::Runs ||
                    change.table == state::TableId::Allocs) {
             outside_changed(change.namespace_, change.job_id);
@@ -233,6 +236,22 @@ void Steps::applied(const state::Effects& effects, const state::Snapshot& snapsh
                 }
                 due_.insert(id);
             }
+        }
+    }
+}
+
+void Steps::node_changed(const Uuid& node, const state::Snapshot& snapshot) {
+    const model::Node* row = snapshot.node(node);
+    if (row == nullptr || row->status != model::NodeStatus::Ready) {
+        return;
+    }
+    for (auto& [id, run] : runs_) {
+        if (!sched::runs_one_item_per_core(snapshot, *run.job) || !is_running(run.walk.state(0))) {
+            continue;
+        }
+        if (const Step& step = run.steps.at(0); step.live + step.done + step.failed < step.count) {
+            run.wants_placing = true;
+            due_.insert(id);
         }
     }
 }

@@ -129,6 +129,8 @@ private:
     /// Marks for rechecking the runs that wait for `job` or, if it is empty, for services in `ns`.
     void outside_changed(const std::string& ns, std::string_view job);
     void forget_outside(const Uuid& run);
+    /// Evaluates the arrays whose limit may have risen with a change of this node.
+    void node_changed(const Uuid& node, const state::Snapshot& snapshot);
     void track_run(const model::Run& row, const state::Snapshot& snapshot);
     void forget(const Uuid& run);
     std::vector<Uuid> runs_of(std::string_view ns, std::string_view job) const;

@@ -1,0 +1,55 @@
+#include "sched/place/items_per_core.h"
+
+#include "model/node_problems.h"
+#include "model/runs/submitted.h"
+#include "sched/feasible/feasible.h"
+
+#include <algorithm>
+
+namespace nl::sched {
+
+bool runs_one_item_per_core(const state::Snapshot& snapshot, const model::Job& job) {
+    const auto limit = job.meta.find(model::kDefaultParallelMeta);
+    if (limit == job.meta.end() || job.task_groups.size() != 1) {
+        return false;
+    }
+    const model::TaskGroup& group = job.task_groups[0];
+    const state::ScalingEventsRow* events = snapshot.scaling_events(job.namespace_, job.id);
+    const bool is_explicit = events != nullptr && events->groups.contains(group.name) &&
+                             std::ranges::count(
+                                 events->groups.at(group.name),
+                                 model::kExplicitParallelMessage,
+                                 &model::ScalingEvent::message
+                             ) > 0;
+    return !is_explicit && group.max_parallel > 0 &&
+           limit->second == std::to_string(group.max_parallel);
+}
+
+std::int64_t core_count(const model::Node& node) {
+    const bool is_known = node.node_resources && node.node_resources->cpu;
+    return is_known ? std::max<std::int64_t>(node.node_resources->cpu->total_cpu_cores, 1) : 1;
+}
+
+std::int64_t items_per_core_limit(
+    const state::Snapshot& snapshot, const model::Job& job, std::span<const Uuid> busy_nodes
+) {
+    RegexCache regexes;
+    Feasibility feasibility(job, job.task_groups.at(0), snapshot, regexes);
+    const auto takes_items = [&](const model::Node& node) {
+        return node.status == model::NodeStatus::Ready &&
+               node.scheduling_eligibility == model::NodeEligibility::Eligible &&
+               !model::has_full_disk(node.attributes) && feasibility.check(node) == nullptr;
+    };
+    std::int64_t cores = 0;
+    for (const model::Node& node : snapshot.nodes()) {
+        cores += takes_items(node) ? core_count(node) : 0;
+    }
+    // Items that finish on a node in maintenance must not keep the other nodes' cores idle.
+    const std::int64_t elsewhere = std::ranges::count_if(busy_nodes, [&](const Uuid& id) {
+        const model::Node* node = snapshot.node(id);
+        return node != nullptr && node->status != model::NodeStatus::Down && !takes_items(*node);
+    });
+    return cores > 0 ? cores + elsewhere : 0;
+}
+
+}  // namespace nl::sched
