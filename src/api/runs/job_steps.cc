@@ -11,6 +11,8 @@
 #include "api/status.h"
 #include "jobspec/step_graph.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitted.h"
+#include "state/commands/children.h"
 #include "state/commands/run.h"
 #include "state/features.h"
 #include "wire/json.h"
@@ -104,7 +106,8 @@ Result<FoundRun> run_to_change(
     return found;
 }
 
-Outcome control(commands::RunControl command, const Context& context, std::string response) {
+template <class Command = commands::RunControl>
+Outcome control(const Command& command, const Context& context, std::string response) {
     return propose(
         command,
         context,
@@ -142,7 +145,23 @@ Outcome pause_run(const Request& request, const PathValues& path, const Context&
         return text_response(400, body.error().message);
     }
     const bool ends = bool_member(*body, "End");
-    return control({.run = found->run->id, .pause = !ends}, context, "{}");
+    const commands::RunControl pause{.run = found->run->id, .pause = !ends};
+    const auto job = context.state.job(found->run->namespace_, found->run->job_id);
+    // The only step of a submitted array has already started, so the queue must hold its items.
+    const bool holds_items = job != nullptr && job->meta.contains(model::kSubmittedMeta) &&
+                             job->parent_id.empty() && job->task_groups.size() == 1 &&
+                             (ends || job->status != "dead") &&
+                             state::has_item_records(context.state);
+    if (!holds_items) {
+        return control(pause, context, "{}");
+    }
+    return control(
+        commands::ChildrenControl{
+            .namespace_ = job->namespace_, .parent_id = job->id, .pause = !ends, .reruns = {pause}
+        },
+        context,
+        "{}"
+    );
 }
 
 struct AgainRequest {

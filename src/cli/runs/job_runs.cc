@@ -8,6 +8,7 @@
 #include "cli/runs/run_view.h"
 #include "cli/runs/since.h"
 #include "model/allocation/allocation.h"
+#include "model/runs/submitted.h"
 
 #include <algorithm>
 #include <map>
@@ -240,6 +241,22 @@ Result<int> run_job_pause(Context& context, Api& api) {
         api.put({"job", job, "run", "pause"}, {}, Value::Map{{"End", ends}}),
         "Error pausing the run"
     );
+    NL_TRY(const Value spec, api.find_if_allowed({"job", job}));
+    const bool is_submitted_array = !Doc(spec)["Meta"][model::kSubmittedMeta].is_null() &&
+                                    Doc(spec)["ParentID"].text().empty() &&
+                                    Doc(spec)["TaskGroups"].list().size() == 1 &&
+                                    Doc(spec)["Status"].text() != "dead";
+    if (is_submitted_array && !ends) {
+        // Older servers hold no item of a paused run.
+        return pause_array(context, api, job, false);
+    }
+    const Value run = ends ? Value() : api.get_for_display({"job", job, "run"});
+    const auto is_waiting = [](Doc step) { return step["State"].text() == "waiting"; };
+    if (!run.is_null() && std::ranges::none_of(Doc(run)["Steps"].list(), is_waiting)) {
+        context.ui().warn(
+            "The pause holds nothing, because no step of this run is waiting to start."
+        );
+    }
     context.line(
         "{}",
         ends ? "The run has resumed"

@@ -172,6 +172,10 @@ Result<int> pause_array(Context& context, Api& api, const std::string& job, bool
         "Error {} the job",
         ends ? "resuming" : "pausing"
     );
+    const Value items = ends ? Value() : api.get_for_display({"job", job, "items"});
+    if (!items.is_null() && Doc(items)["Waiting"].integer() == 0) {
+        context.ui().warn("The pause holds nothing, because no item is waiting to start.");
+    }
     context.line(
         "{}",
         ends ? "The job has resumed"
