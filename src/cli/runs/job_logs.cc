@@ -1,13 +1,16 @@
 // `job logs` prints the output of all of a job's tasks, prefixing each line with its source.
 #include "base/bytes.h"
 #include "cli/context.h"
+#include "cli/output/tables.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/wait.h"
+#include "cli/runs/item_order.h"
 #include "cli/runs/since.h"
 
 #include <algorithm>
 #include <map>
 #include <set>
+#include <tuple>
 #include <utility>
 
 namespace nl::cli {
@@ -191,14 +194,15 @@ bool needs_log_times(const Context& context) {
     return shows_log_times(context) || context.flags().given("since") || context.flags().given("n");
 }
 
-/// Assembles frames into lines. Lines with times are merged in order, unless they are followed.
+/// Assembles frames into lines. Unless they are followed, they are sorted by item and by time.
 class JobLogPrinter {
 public:
-    JobLogPrinter(const Context& context, StepNames& names)
+    JobLogPrinter(const Context& context, StepNames& names, ItemOrder order)
         : context_(context),
           names_(names),
+          order_(std::move(order)),
           shows_times_(shows_log_times(context)),
-          sorts_(needs_log_times(context) && !context.on("f")) {}
+          sorts_((needs_log_times(context) || !order_.positions.empty()) && !context.on("f")) {}
 
     void add_frame(Doc frame) {
         if (const std::int64_t limit = frame["StreamLimit"].integer(); limit > 0) {
@@ -213,8 +217,14 @@ public:
         if (allocation.empty() || (context_.on("failed") && !names_.failed(allocation))) {
             return;
         }
+        if (order_.replaced.contains(allocation)) {
+            return;
+        }
         Line& partial = partial_[allocation + frame["Task"].text() + "/" + frame["Type"].text()];
         partial.source = names_.of(allocation);
+        if (const auto at = order_.positions.find(allocation); at != order_.positions.end()) {
+            partial.item = at->second;
+        }
         if (names_.has_several_tasks(allocation) || frame["GroupTasks"].integer() > 1) {
             partial.source += "/" + frame["Task"].text();
         }
@@ -251,6 +261,15 @@ public:
             }
         }
         print_sorted();
+        if (!order_.replaced.empty()) {
+            warn_once(fmt::format(
+                "Omitted {0} that -resume replaced. To read one: {1} alloc logs {2}{3}",
+                plural(std::ssize(order_.replaced), "attempt"),
+                context_.program(),
+                short_id(*order_.replaced.begin(), IdLength::Short),
+                order_.replaced.size() > 1 ? "\n`job allocs` lists the others." : ""
+            ));
+        }
         if (!without_logs_.empty()) {
             warn_once(fmt::format(
                 "The nodes have no logs of {} of the allocations, which printed nothing or whose "
@@ -263,6 +282,7 @@ public:
 
 private:
     struct Line {
+        ItemOrder::Position item;
         WallTime time;
         std::string source;
         std::string text;
@@ -293,7 +313,9 @@ private:
     }
 
     void print_sorted() {
-        std::ranges::stable_sort(buffered_, {}, &Line::time);
+        std::ranges::stable_sort(buffered_, {}, [](const Line& line) {
+            return std::tie(line.item, line.time);
+        });
         const std::int64_t count = std::ssize(buffered_);
         const std::int64_t shown =
             context_.flags().given("n") ? std::min(count, context_.flags().integer("n")) : count;
@@ -314,6 +336,7 @@ private:
 
     const Context& context_;
     StepNames& names_;
+    const ItemOrder order_;
     const bool shows_times_;
     const bool sorts_;
     /// The unterminated line of each stream.
@@ -361,7 +384,18 @@ Result<int> run_job_logs(Context& context, Api& api) {
     other->use_namespace(api.settings().namespace_);
     NL_TRY_VOID(choose_run(context, api, *found));
     StepNames names(*other, found->id, context.on("failed"));
-    JobLogPrinter printer(context, names);
+    ItemOrder order;
+    if (Doc(found->stub)["Type"].text() == "batch" && !context.on("f")) {
+        NL_TRY_OR(order, read_item_order(api, found->id), "Error reading the job's items");
+    }
+    if (context.on("failed")) {
+        // That flag selects the attempts itself.
+        order.replaced.clear();
+    }
+    if (context.on("timestamps") || context.flags().given("since") || context.flags().given("n")) {
+        order.positions.clear();
+    }
+    JobLogPrinter printer(context, names, std::move(order));
     std::string rest;
     const auto done =
         api.stream({"job", found->id, "logs"}, std::move(query), [&](std::string_view bytes) {
@@ -393,7 +427,8 @@ void add_job_logs_commands(Registry& registry) {
         .help(
             "Prints the logs of a job's tasks. Each line is prefixed with its group or step, and "
             "with the instance number and the task if there are several. For a periodic or "
-            "parameterized job, it uses the latest run."
+            "parameterized job, it uses the latest run. The items of an array are in the order of "
+            "their inputs, unless you pass -f, -n, -since or -timestamps."
         )
         .example("job logs -f -n 20 web")
         .example("job logs -since 12h -stderr web")

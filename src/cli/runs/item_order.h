@@ -1,0 +1,27 @@
+#pragma once
+// Tells `job logs` to which item of a submitted job each allocation belongs.
+
+#include "cli/requests/api.h"
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+
+namespace nl::cli {
+
+struct ItemOrder {
+    /// The index of an item, and a number that grows with each of its attempts.
+    using Position = std::pair<std::int64_t, std::int64_t>;
+
+    /// By allocation ID. Empty unless the job is an array.
+    std::map<std::string, Position> positions;
+    /// The allocations whose items `job submit -resume` has run again.
+    std::set<std::string> replaced;
+};
+
+/// The result is empty for other jobs, and if the token cannot read the job.
+Result<ItemOrder> read_item_order(Api& api, const std::string& id);
+
+}  // namespace nl::cli
