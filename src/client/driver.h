@@ -155,6 +155,14 @@ struct TaskSpec {
     Duration kill_timeout{};
     /// The devices that the scheduler assigned, each as "vendor/type/name/id".
     std::vector<std::string> assigned_devices{};
+    /// The task's explicit `kill_signal`, or 0. Like `kill_timeout`, it is for a shutdown.
+    std::int64_t kill_signal{};
+    /// Exit code 0 means that the work is done, so the driver must report an interruption.
+    bool is_batch{};
+    /// The task ends as soon as its memory limit kills any of its processes.
+    bool stops_on_oom{};
+    /// The size of /dev/shm unless the driver's block sets one, or 0 for the driver's default.
+    std::int64_t shm_bytes{};
     NL_FIELDS(
         TaskSpec,
         (1, id),
@@ -184,7 +192,11 @@ struct TaskSpec {
         (25, network),
         (26, job_submitted),
         (27, kill_timeout),
-        (28, assigned_devices)
+        (28, assigned_devices),
+        (29, kill_signal),
+        (30, is_batch),
+        (31, stops_on_oom),
+        (32, shm_bytes)
     )
 };
 
@@ -230,6 +242,8 @@ struct ExitResult {
     /// Zero if the driver does not measure them.
     Duration cpu_time{};
     std::int64_t peak_memory_bytes{};
+    /// A batch task exited with 0 after its container engine's stop signal. `error` says so too.
+    bool interrupted{};
     NL_FIELDS(
         ExitResult,
         (1, exit_code),
@@ -238,7 +252,8 @@ struct ExitResult {
         (4, error),
         (5, finished_at),
         (6, cpu_time),
-        (7, peak_memory_bytes)
+        (7, peak_memory_bytes),
+        (8, interrupted)
     )
 
     bool succeeded() const { return exit_code == 0 && signal == 0 && error.empty(); }

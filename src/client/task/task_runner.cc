@@ -246,6 +246,15 @@ void TaskRunner::start(RunnerContext& c) {
     spec_.node_name = c.node.name;
     spec_.job_submitted = alloc_->job->submit_time;
     spec_.kill_timeout = kill_timeout(c);
+    spec_.kill_signal = task_->kill_signal.empty() ? 0 : stop_signal();
+    spec_.is_batch = model::runs_to_completion(*alloc_->job, *group_) &&
+                     !restarts_on_success(*alloc_->job, *group_, *task_);
+    if (alloc_->job->meta.contains(model::kSubmittedMeta)) {
+        // A process pool waits forever for a worker that was killed.
+        spec_.stops_on_oom = true;
+        constexpr std::int64_t kDefaultShmMb = 64;
+        spec_.shm_bytes = std::max({spec_.memory_mb, spec_.memory_max_mb, kDefaultShmMb}) << 20;
+    }
     phase_ = Phase::Starting;
     tokens_changed_ = {};
     token_restart_reason_.clear();
@@ -408,7 +417,9 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
     const bool is_complete =
         RestartTracker(restarts_).after_exit(result, c.now.wall, c.rng).verdict ==
         RestartVerdict::Complete;
-    if (found_again_ && c.settings.rebooted && !stopping && !is_complete) {
+    // An interrupted task may have done all its work, so only its job can allow another run.
+    const bool has_outcome = is_complete || result.interrupted;
+    if (found_again_ && c.settings.rebooted && !stopping && !has_outcome) {
         restart_wanted_ = false;
         lose_instance(c, "the machine was restarted");
         return;
@@ -454,7 +465,12 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
         decide(c, restarts_.after_failure(c.now.wall, c.rng), exited.last_error);
         return;
     }
-    decide(c, restarts_.after_exit(result, c.now.wall, c.rng), exited.last_error);
+    RestartDecision decision = restarts_.after_exit(result, c.now.wall, c.rng);
+    if (result.interrupted && decision.verdict == RestartVerdict::Fail) {
+        // Exit code 0 does not explain the failure.
+        decision.reason = fmt::format("{} ({})", decision.reason, result.error);
+    }
+    decide(c, decision, exited.last_error);
 }
 
 void TaskRunner::decide(RunnerContext& c, const RestartDecision& decision, std::string last_error) {

@@ -390,6 +390,9 @@ Result<supervisor::SpawnSpec> OciDriver::prepare(
         spec.argv.emplace_back("--no-pivot");
     }
     spec.env = {std::string("PATH=") + kDefaultPath};
+    if (task.stops_on_oom) {
+        spec.env.emplace_back("NL_STOP_ON_OOM=1");
+    }
     spec.cwd = folder;
     spec.owned_cgroups = oci_cgroup_folders(tasks().cgroups(), task.id);
     set_log_files(task, spec);
@@ -430,6 +433,7 @@ Result<OciInput> OciDriver::input(const client::TaskSpec& task, const OciCommand
         )
     );
     in.root = "rootfs";
+    in.shm_bytes = std::max(in.shm_bytes, task.shm_bytes);
     if (!command.image.empty()) {
         std::error_code error;
         const auto root = std::filesystem::canonical(task.task_dir + "/" + command.image, error);

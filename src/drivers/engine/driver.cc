@@ -114,6 +114,7 @@ Result<std::string> EngineDriver::container_of(const client::TaskId& id) {
 
 void EngineDriver::signal(const client::TaskId& id, int signal, Ticket ticket) {
     workers_.post([this, id, signal, ticket] {
+        note_own_signal(id, signal);
         const auto container = container_of(id);
         Result<void> result;
         if (!container) {
@@ -193,6 +194,7 @@ void EngineDriver::stop(const client::TaskId& id, int signal, Duration timeout, 
         kill_after(*task, timeout);
     }
     workers_.post([this, id, ticket, container, number = timeout.ns > 0 ? signal : SIGKILL] {
+        note_own_signal(id, number);
         kill(container, number);
         report_done(id, ticket);
     });

@@ -89,6 +89,9 @@ private:
     void adopt(std::shared_ptr<Task> task);
     void reap_threads(bool all);
     void watch(const std::shared_ptr<Task>& task);
+    void watch_memory(Task& task);
+    void record_stop_signals(const Task& task) const;
+    void note_own_signal(const client::TaskId& id, int signal);
     client::ExitResult exit_of(const Task& task, const Value& state) const;
     void follow_logs(const std::shared_ptr<Task>& task);
     void end_task(const std::shared_ptr<Task>& task, client::ExitResult result);

@@ -7,7 +7,9 @@
 #include "drivers/engine/driver_task.h"
 #include "drivers/engine/named_volumes.h"
 #include "drivers/engine/options/container_network.h"
+#include "drivers/engine/stop_record.h"
 #include "drivers/oci/oci_files.h"
+#include "drivers/processes/cgroup_controllers.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
@@ -174,6 +176,15 @@ Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::Tas
         .in_tasks_network = in_tasks_network,
         .partners = std::move(plan.partners)
     };
+    if (spec.stops_on_oom) {
+        task->kept.oom_file = oom_file_of_container(int_at(*started, {"State", "Pid"}), container);
+    }
+    if (spec.is_batch && policy.engine == Engine::Docker) {
+        task->kept.stop_signal = stop_signal_of(*started);
+        // A shutdown may follow as soon as the start is reported.
+        static_cast<void>(io::make_directories(folder(spec.id), 0711));
+        record_stop_signals(*task);
+    }
     return task;
 }
 

@@ -23,6 +23,10 @@ struct EngineDriver::Kept {
     std::vector<std::int64_t> cores;
     bool in_tasks_network{};
     std::vector<std::string> partners;
+    /// Set if the container stops at its first OOM kill. See oom_file_of_container().
+    std::string oom_file{};
+    /// Set for a batch container: the signal with which its engine stops it.
+    std::int64_t stop_signal{};
     NL_FIELDS(
         Kept,
         (1, id),
@@ -37,7 +41,9 @@ struct EngineDriver::Kept {
         (10, socket),
         (11, cores),
         (12, in_tasks_network),
-        (13, partners)
+        (13, partners),
+        (14, oom_file),
+        (15, stop_signal)
     )
 };
 
@@ -50,6 +56,7 @@ struct EngineDriver::Task {
     std::condition_variable changed;
     bool logs_done{};
     bool ended{};
+    std::atomic<bool> is_out_of_memory{};
     /// Set to the name of the task whose namespace it shared, when that task exits.
     std::string lost_partner;
     client::ExitResult result;

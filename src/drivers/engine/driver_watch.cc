@@ -3,8 +3,11 @@
 #include "base/value_access.h"
 #include "drivers/engine/driver_task.h"
 #include "drivers/engine/logs.h"
+#include "drivers/engine/stop_record.h"
+#include "drivers/processes/cgroup_controllers.h"
 #include "io/clock.h"
 #include "io/files.h"
+#include "io/log.h"
 
 #include <algorithm>
 #include <chrono>
@@ -16,6 +19,7 @@ namespace {
 /// The timeout for reading the final logs, and the longest that they may delay the exit report.
 constexpr Duration kFinalLogsTimeout = seconds(30);
 constexpr std::chrono::seconds kEngineDrainTimeout{35};
+constexpr std::chrono::milliseconds kOomPollInterval{500};
 constexpr Duration kFirstRetry = milliseconds(100);
 constexpr Duration kLongestRetry = seconds(5);
 constexpr const char* kPodmanApi = "/v4.0.0/libpod";
@@ -45,6 +49,48 @@ void EngineDriver::adopt(std::shared_ptr<Task> task) {
         task->logs_done = true;
     }
     run([this, task] { watch(task); });
+    if (!task->kept.oom_file.empty()) {
+        run([this, task] { watch_memory(*task); });
+    }
+}
+
+/// Podman has no event for an OOM kill, and older versions of Docker report one only at the exit.
+void EngineDriver::watch_memory(Task& task) {
+    const auto is_over = [&] { return task.ended || task.cancel.cancelled(); };
+    std::unique_lock lock(task.mutex);
+    while (!task.changed.wait_for(lock, kOomPollInterval, is_over)) {
+        if (has_oom_kill(task.kept.oom_file)) {
+            task.is_out_of_memory = true;
+            lock.unlock();
+            kill(task.kept.container, SIGKILL);
+            lock.lock();
+        }
+    }
+}
+
+void EngineDriver::record_stop_signals(const Task& task) const {
+    const Kept& kept = task.kept;
+    if (kept.stop_signal == 0) {
+        return;
+    }
+    const auto started =
+        StopRecord(folder(kept.id)).follow(engine_, kept.container, kept.stop_signal);
+    if (!started && !task.cancel.cancelled()) {
+        io::log_warn(
+            "drivers",
+            "cannot record whether the engine stops task {}: {}",
+            kept.id.str(),
+            started.error().message
+        );
+    }
+}
+
+void EngineDriver::note_own_signal(const client::TaskId& id, int signal) {
+    const auto task = find(id);
+    const std::int64_t recorded = task ? task->kept.stop_signal : 0;
+    if (recorded != 0 && (signal == recorded || signal == client::kSignalOfImage)) {
+        StopRecord(folder(id)).note_own_signal();
+    }
 }
 
 void EngineDriver::reap_threads(bool all) {
@@ -71,6 +117,8 @@ void EngineDriver::watch(const std::shared_ptr<Task>& task) {
     const std::string wait =
         policy_.engine == Engine::Podman ? kPodmanApi + base + kPodmanWait : base + "/wait";
     while (!task->cancel.cancelled()) {
+        // With live restore, the container outlasts its engine's events.
+        record_stop_signals(*task);
         const auto over = engine_.call("POST", wait, {}, Duration{}, &task->cancel);
         if (const auto state =
                 engine_.call("GET", base + "/json", {}, policy_.call_timeout, &task->cancel)) {
@@ -101,7 +149,7 @@ client::ExitResult EngineDriver::exit_of(const Task& task, const Value& state) c
     client::ExitResult out;
     out.finished_at = io::wall_now();
     out.exit_code = int_at(state, {"State", "ExitCode"});
-    out.oom_killed = flag_at(state, {"State", "OOMKilled"});
+    out.oom_killed = task.is_out_of_memory || flag_at(state, {"State", "OOMKilled"});
     // Docker receives the OOM kill and the exit as separate events. If the exit arrives first, as
     // it may on a busy machine, the flag is missing.
     if (!out.oom_killed && out.exit_code == 128 + SIGKILL && policy_.engine == Engine::Docker) {
@@ -113,6 +161,11 @@ client::ExitResult EngineDriver::exit_of(const Task& task, const Value& state) c
     } else if (out.error.empty() && out.exit_code != 0 && policy_.engine == Engine::Docker) {
         out.error =
             fmt::format("Docker container exited with non-zero exit code: {}", out.exit_code);
+    }
+    if (out.succeeded() && task.kept.stop_signal != 0 &&
+        StopRecord(folder(task.kept.id)).was_stopped_by_engine()) {
+        out.interrupted = true;
+        out.error = "interrupted: Docker stopped the container, so its work may be incomplete";
     }
     const auto at_time = parse_rfc3339(text_at(state, {"State", "FinishedAt"}));
     if (at_time && at_time->unix_ns > 0) {

@@ -20,4 +20,9 @@ std::int64_t cpu_weight_of_shares(std::int64_t shares);
 /// Also sets the CPU weight, because runtimes differ in how they convert shares.
 void fit_to_controllers(OciInput& container, const std::string& mount = kCgroupMount);
 
+/// Returns true if a cgroup's memory.events or memory.oom_control counts a killed process.
+bool has_oom_kill(const std::string& file);
+/// Returns that file for an engine's container with this first process, or "" if it is not visible.
+std::string oom_file_of_container(std::int64_t pid, const std::string& container);
+
 }  // namespace nl::drivers

@@ -7,9 +7,11 @@
 // nomad-lite-shim BUNDLE RUNTIME ROOT ID OOM_FILE [--no-pivot]; `nomad-lite-shim pause` only waits
 // for a signal, `nomad-lite-shim log FOLDER` writes a task's output (log_writer.h). In BUNDLE it
 // writes `status` once ("started <pid>" or "error <why>") and `oom` if the kernel ended the task
-// for its memory. OOM_FILE is the control group's memory.events or memory.oom_control.
+// for its memory. OOM_FILE is the control group's memory.events or memory.oom_control. With
+// NL_STOP_ON_OOM in its environment, it kills the container once that file counts a kill.
 
 #include "drivers/programs/log_writer.h"
+#include "drivers/programs/stop_recorder.h"
 
 #include <fcntl.h>
 #include <sys/prctl.h>
@@ -31,6 +33,8 @@ namespace {
 constexpr int kNotStartedExit = 125;
 constexpr std::size_t kMaxLogBytes = 16384;
 constexpr std::size_t kMaxMessageBytes = 2048;
+/// Polling works on both cgroup versions, whose notifications differ.
+constexpr timespec kOomPollInterval{1, 0};
 
 const char* bundle;
 
@@ -181,6 +185,9 @@ int main(int argc, char** argv) {
     if (argc == 3 && std::strcmp(argv[1], "log") == 0) {
         return write_logs(argv[2]);
     }
+    if (argc == 3 && std::strcmp(argv[1], "stops") == 0) {
+        return record_stop_signals(argv[2]);
+    }
     if (argc != 6 && argc != 7) {
         return 2;
     }
@@ -246,6 +253,7 @@ int main(int argc, char** argv) {
     close(null_fd);
     int first_status = 0;
     bool ended = false;
+    const bool stops_on_oom = std::getenv("NL_STOP_ON_OOM") != nullptr;
     while (true) {
         int status = 0;
         pid_t pid = 0;
@@ -259,9 +267,12 @@ int main(int argc, char** argv) {
             break;
         }
         siginfo_t info;
-        const int number = sigwaitinfo(&all, &info);
+        const int number = sigtimedwait(&all, &info, stops_on_oom ? &kOomPollInterval : nullptr);
         if (number > 0 && number != SIGCHLD) {
             kill(first, number);
+        }
+        if (stops_on_oom && oom_kills(oom_file) > 0) {
+            kill(first, SIGKILL);
         }
     }
     if (oom_kills(oom_file) > 0) {

@@ -1,4 +1,7 @@
-"""Runs pipelines over files through `job submit` and through GNU parallel. The results are equal byte for byte, or `job submit` fails."""
+"""Runs pipelines over files through `job submit` and through GNU parallel. The results are equal byte for byte, or `job submit` fails.
+
+The command always ends, and every file that the user had is still somewhere in the directory.
+"""
 
 import os
 import random
@@ -8,7 +11,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from batch_queue.test_job_submit import submit
+from batch_queue.test_job_submit import submit, write
 from harness import Cluster, until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("parallel"), reason="needs root and GNU parallel")
@@ -19,6 +22,11 @@ FILTERS = ["sort", "sort -rn", "uniq -c", "tac", "cut -c2-", "awk 'NR % 3'", "gr
 SOURCES = ['cat "$1"', 'sed -i 1d "$1"; cat "$1"', 'cat "$1" >> notes; cat notes', 'mv data old; cat old/"${1#data/}"', 'gzip "$1"; zcat "$1.gz"']
 DIRECTORIES = ["data", "data/a b", "data/x/y"]
 MEGABYTE = 1 << 20
+# A pool waits forever for a worker that was killed.
+POOL = """import multiprocessing, sys
+def work(megabytes): return len(b"x" * (megabytes << 20))
+print(multiprocessing.Pool(2).map(work, [int(sys.argv[1]), 0]))
+"""
 
 
 class Project:
@@ -31,6 +39,27 @@ class Project:
         (directory / "notes").write_text("1\n")
         (directory / "model").write_bytes(self.random.randbytes(self.random.choice((10, MEGABYTE // 2, 6 * MEGABYTE))))
         self.stages = [f"({self.random.choice(SOURCES)})", *self.random.sample(FILTERS, 2)]
+        self.memory_user = "head -c ${memory:-0}M /dev/zero | tail | wc -c"
+
+    def add_files_that_results_replace(self):
+        names = ["out/" + name.removeprefix("data/") for name in self.random.sample(self.inputs, self.random.randint(1, 3))]
+        write(self.directory, {name: f"the user's {name}\n" for name in names})
+
+    def use_a_process_pool(self):
+        write(self.directory, {"pool.py": POOL})
+        self.memory_user = "/usr/bin/python3 pool.py ${memory:-0}"
+
+    def use_make(self):
+        """Some targets are older than their prerequisites, and the others must stay as they are."""
+        write(self.directory, {"Makefile": "%.target: %.source\n\tcp $< $@\n"})
+        for number in range(8):
+            for name in (f"{number}.source", f"{number}.target"):
+                write(self.directory, {name: name + "\n"})
+                os.utime(self.directory / name, ns=(0, 10**18 + self.random.randrange(2 * 10**9)))
+        self.stages[0] = f"make -s *.target; cat *.target; {self.stages[0]}"
+
+    def contents(self):
+        return {path.read_bytes(): path for path in self.directory.rglob("*") if path.is_file()}
 
     def write_script(self, version, buffered_mb=0, scratch_mb=0):
         """Each version gives other results of the same size. The first input also needs that much memory and disk."""
@@ -38,11 +67,11 @@ class Project:
 [ "$1" = {self.inputs[0]} ] && memory={buffered_mb} disk={scratch_mb}
 mkdir -p "$(dirname "out/${{1#data/}}")"
 head -c ${{disk:-0}}M /dev/zero > scratch && rm scratch || exit
-{{ head -c ${{memory:-0}}M /dev/zero | tail | wc -c; cksum model; echo {version}; {" | ".join(self.stages)}; }} | cat > "out/${{1#data/}}"
+{{ {self.memory_user}; cksum model; echo {version}; {" | ".join(self.stages)}; }} | cat > "out/${{1#data/}}"
 """)
 
     def expected(self):
-        line = 'cp -r . ../copy{#} && cd ../copy{#} && rm -rf out && sh step {} && cp -r out ../expected/ && rm -r "$PWD"'
+        line = 'cp -a . ../copy{#} && cd ../copy{#} && rm -rf out && sh step {} && cp -r out ../expected/ && rm -r "$PWD"'
         (self.directory.parent / "expected").mkdir(exist_ok=True)
         subprocess.run(["parallel", "--will-cite", "--jobs", "1", line, ":::", *self.inputs], cwd=self.directory, check=True)
         return results_in(self.directory.parent / "expected")
@@ -63,16 +92,23 @@ def agent():
         yield started
 
 
-@pytest.mark.parametrize("condition", ["plain", "rerun", "memory", "disk"])
+@pytest.mark.parametrize("condition", ["plain", "rerun", "memory", "disk", "existing", "pool", "make"])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_results_equal_those_of_gnu_parallel(agent, tmp_path, seed, condition):
     project = Project(f"{seed}/{condition}", tmp_path / "work")
     collected = "out/**/*.csv" if condition == "plain" else "out"
     array = ("-upload", ".", "-each", "data/**/*.csv", "-collect", collected, "-memory", "48M", "--", "sh", "step")
 
+    for name, add in (("existing", project.add_files_that_results_replace), ("pool", project.use_a_process_pool), ("make", project.use_make)):
+        if condition == name or project.random.random() < 0.25:
+            add()
+    had = project.contents()
+    lacks_memory = condition in ("memory", "pool")
+
     def run(*arguments, may_fail=False):
         done = submit(agent, "-wait", *arguments, cwd=project.directory)
         assert done.returncode == 0 or may_fail, done.stderr
+        assert not [had[content] for content in had.keys() - project.contents().keys()], done.stderr
         if done.returncode == 0:
             ours, theirs = results_in(project.directory), project.expected()
             assert not [name for name in ours | theirs if ours.get(name) != theirs.get(name)], done.stderr
@@ -82,7 +118,7 @@ def test_the_results_equal_those_of_gnu_parallel(agent, tmp_path, seed, conditio
         subprocess.run(["mount", "-o", f"remount,size={size}", agent.disk], check=True)
 
     size = project.random.randint(50, 70)
-    project.write_script(1, buffered_mb=size * (condition == "memory"), scratch_mb=size * (condition == "disk"))
+    project.write_script(1, buffered_mb=size * lacks_memory, scratch_mb=size * (condition == "disk"))
     if condition == "disk":
         resize_disk(shutil.disk_usage(agent.disk).used + project.random.randint(1, 40) * MEGABYTE)
         job = submit(agent, *array, cwd=project.directory).stdout.strip()
@@ -91,7 +127,7 @@ def test_the_results_equal_those_of_gnu_parallel(agent, tmp_path, seed, conditio
         resize_disk("4g")
         run("-attach", job, may_fail=True)
     else:
-        job = run(*array, may_fail=condition == "memory")
+        job = run(*array, may_fail=lacks_memory)
     if condition == "rerun":
         project.write_script(2)
         job = submit(agent, *array, cwd=project.directory).stdout.strip()

@@ -318,6 +318,14 @@ Result<void> add_process(const client::TaskSpec& task, const ContainerConfig& c,
     if (!c.work_dir.empty()) {
         body["WorkingDir"] = c.work_dir;
     }
+    // The engine itself stops the container when it restarts, and when the machine shuts down.
+    constexpr Duration kEngineStopTimeout = seconds(10);
+    if (task.kill_timeout > kEngineStopTimeout) {
+        body["StopTimeout"] = (task.kill_timeout.ns - 1) / seconds(1).ns + 1;
+    }
+    if (task.kill_signal > 0) {
+        body["StopSignal"] = std::to_string(task.kill_signal);
+    }
     body["Tty"] = c.tty;
     body["OpenStdin"] = c.interactive;
     return {};

@@ -153,6 +153,8 @@ Result<void> add_limits(
     }
     if (c.shm_size > 0) {
         host["ShmSize"] = c.shm_size;
+    } else if (task.shm_bytes > 0 && c.ipc_mode.empty()) {
+        host["ShmSize"] = task.shm_bytes;
     }
     NL_TRY(Value::List limits, ulimits(c.ulimit));
     if (!limits.empty()) {
