@@ -50,11 +50,35 @@ client::ExitResult result_of(const supervisor::ExitInfo& exit) {
     return result;
 }
 
+/// The field of a handle that has the user as whom the task was started.
+constexpr std::uint16_t kHandleUserTag = 100;
+
+void copy_user(const supervisor::SpawnSpec& from, supervisor::SpawnSpec& to) {
+    to.change_user = from.change_user;
+    to.uid = from.uid;
+    to.gid = from.gid;
+    to.groups = from.groups;
+}
+
+/// The result has only the user, and no path.
+std::optional<supervisor::SpawnSpec> recorded_user(const client::TaskHandle& handle) {
+    for (supervisor::FieldReader state(handle.state); state.next();) {
+        if (state.tag() == kHandleUserTag) {
+            return supervisor::SpawnSpec::decode(state.text());
+        }
+    }
+    return std::nullopt;
+}
+
 client::TaskHandle handle_of(
-    const std::string& driver, const client::TaskId& id, const supervisor::TaskInfo& info
+    const std::string& driver, const client::TaskId& id, const supervisor::TaskInfo& info,
+    const supervisor::SpawnSpec& user
 ) {
     supervisor::FieldWriter state;
     info.write(state);
+    if (user.change_user) {
+        state.text(kHandleUserTag, user.encode());
+    }
     return {id, driver, 1, state.out()};
 }
 
@@ -225,8 +249,12 @@ void Supervised::confirmed(
     }
     cores_.settle(group_name(cgroups_, id));
     std::optional<client::ExitResult> ended;
+    supervisor::SpawnSpec user;
     {
         const std::scoped_lock lock(mutex_);
+        if (const auto spec = specs_.find(info.id); spec != specs_.end()) {
+            copy_user(spec->second, user);
+        }
         if (auto node = unconfirmed_.extract(info.id); !node.empty()) {
             ended = node.mapped();
         }
@@ -239,7 +267,7 @@ void Supervised::confirmed(
             pids_[info.id] = static_cast<int>(info.pid);
         }
     }
-    sink_({ticket, id, client::Started{handle_of(driver, id, info), WallTime{info.started_unix_ns}}}
+    sink_({ticket, id, client::Started{handle_of(driver, id, info, user), WallTime{info.started_unix_ns}}}
     );
     if (ended) {
         sampler_.forget(info.id);
@@ -263,6 +291,9 @@ void Supervised::recover(const client::TaskHandle& handle, Ticket ticket) {
                 const std::scoped_lock lock(mutex_);
                 if (info.running) {
                     pids_[id] = static_cast<int>(info.pid);
+                    if (const auto user = recorded_user(handle)) {
+                        specs_.try_emplace(id, *user);
+                    }
                 }
                 if (const auto at = exits_.find(id); at != exits_.end()) {
                     ended = at->second;
@@ -414,6 +445,7 @@ void Supervised::end_left_execs() {
 }
 
 Result<supervisor::SpawnSpec> Supervised::surroundings(const client::TaskId& id) const {
+    std::optional<supervisor::SpawnSpec> user;
     int pid = 0;
     {
         const std::scoped_lock lock(mutex_);
@@ -423,7 +455,10 @@ Result<supervisor::SpawnSpec> Supervised::surroundings(const client::TaskId& id)
         }
         pid = running->second;
         if (const auto known = specs_.find(id.str()); known != specs_.end()) {
-            return known->second;
+            if (!known->second.path.empty()) {
+                return known->second;
+            }
+            user = known->second;
         }
     }
     supervisor::SpawnSpec spec;
@@ -454,6 +489,10 @@ Result<supervisor::SpawnSpec> Supervised::surroundings(const client::TaskId& id)
         }
     }
     spec.change_user = spec.uid != static_cast<std::int64_t>(::geteuid());
+    if (user) {
+        // The process may have become another user since, even root.
+        copy_user(*user, spec);
+    }
     // Only where it has one of its own: entering any takes rights that a small agent lacks.
     std::error_code error;
     if (std::filesystem::read_symlink(proc + "/ns/net", error) !=
