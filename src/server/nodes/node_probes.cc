@@ -88,7 +88,7 @@ std::vector<Uuid> NodeProbes::take_silent(std::size_t ready_nodes, Instant now) 
         const Duration gap = now - watch.heard;
         quiet += watch.phase != Phase::Unproven && gap > interval() * kProbeGapMax ? 1U : 0U;
         if (watch.phase == Phase::Probing && gap >= interval() * kProbesMissedMax &&
-            !is_backing_off(node, now)) {
+            !is_backing_off(node, now, gap)) {
             silent.push_back(node);
         }
     }
@@ -130,9 +130,21 @@ void NodeProbes::machine_is_reachable(const Uuid& node) {
     }
 }
 
-bool NodeProbes::is_backing_off(const Uuid& node, Instant now) const {
+bool NodeProbes::is_backing_off(const Uuid& node, Instant now, Duration silence) const {
     const auto backoff = backoffs_.find(node);
-    return backoff != backoffs_.end() && now < backoff->second.until;
+    return backoff != backoffs_.end() && now < backoff->second.until &&
+           (silence < interval() * kProbesMissedInBackoffMax || backoff->second.is_exception_used);
+}
+
+bool NodeProbes::is_flapping(const Uuid& node) const {
+    const auto backoff = backoffs_.find(node);
+    return backoff != backoffs_.end() && backoff->second.pause > kSilenceBackoffMin;
+}
+
+void NodeProbes::machine_shuts_down(const Uuid& node) {
+    Watch& watch = nodes_.at(node);
+    NL_ASSERT(watch.is_closed);
+    watch.phase = Phase::Silent;
 }
 
 bool NodeProbes::machine_is_silent(const Uuid& node, Instant now) {
@@ -148,6 +160,10 @@ bool NodeProbes::machine_is_silent(const Uuid& node, Instant now) {
 void NodeProbes::mark_silent(const Uuid& node, Instant now) {
     nodes_.at(node).phase = Phase::Silent;
     Backoff& backoff = backoffs_[node];
+    if (backoff.until + kSilenceBackoffMax <= now) {
+        backoff = {};
+    }
+    backoff.is_exception_used = now < backoff.until;
     // The first silence causes no pause: its spares may be cancelled just before the machine dies.
     backoff.until = now + backoff.pause;
     backoff.pause = std::clamp(backoff.pause * 2, kSilenceBackoffMin, kSilenceBackoffMax);

@@ -23,9 +23,12 @@ inline constexpr std::int64_t kProbesPerSecondMax = 200;
 inline constexpr std::int64_t kProbesMissedMax = 5;
 /// The machine of a node without a connection is silent if it has not responded for this long.
 inline constexpr Duration kMachineSilentAfter = seconds(2);
-/// After a silence, the same node is not reported again for this long. The pause doubles each time.
+/// After a repeated silence, the node's short ones are not reported for this long. The pause
+/// doubles each time.
 inline constexpr Duration kSilenceBackoffMin = minutes(1);
 inline constexpr Duration kSilenceBackoffMax = hours(1);
+/// During that pause, a node is silent only after this many intervals, and only once.
+inline constexpr std::int64_t kProbesMissedInBackoffMax = 16;
 
 class NodeProbes {
 public:
@@ -49,6 +52,10 @@ public:
     void machine_is_reachable(const Uuid& node);
     /// Records that the node's machine does not respond. Returns true if that makes it silent.
     bool machine_is_silent(const Uuid& node, Instant now);
+    /// Makes a node of take_machines_to_probe() silent, because it has announced a shutdown.
+    void machine_shuts_down(const Uuid& node);
+    /// Returns true if the node's last silence was not its first within about an hour.
+    bool is_flapping(const Uuid& node) const;
     /// Returns the silent nodes that were heard again.
     std::vector<Uuid> take_returned();
     bool is_silent(const Uuid& node) const;
@@ -73,9 +80,11 @@ private:
     struct Backoff {
         Duration pause;
         Instant until;
+        /// A long silence was reported during this pause.
+        bool is_exception_used{};
     };
 
-    bool is_backing_off(const Uuid& node, Instant now) const;
+    bool is_backing_off(const Uuid& node, Instant now, Duration silence = {}) const;
     void mark_silent(const Uuid& node, Instant now);
 
     std::map<Uuid, Watch> nodes_;

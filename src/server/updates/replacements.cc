@@ -138,8 +138,9 @@ private:
             std::ranges::none_of(
                 snapshot_.services_of_alloc(old.id()), &model::ServiceRegistration::unhealthy
             );
-        return probes_.is_responsive(old.node_id()) && serves &&
-               std::ranges::none_of(old.task_states(), has_restarted);
+        // A node that keeps failing may soon fail for good, so its spares take over.
+        return probes_.is_responsive(old.node_id()) && !probes_.is_flapping(old.node_id()) &&
+               serves && std::ranges::none_of(old.task_states(), has_restarted);
     }
 
     ReplacementStep step_of_stopped(const AllocView& old, ReplacementTrial& trial) {

@@ -93,6 +93,37 @@ TEST_F(SpareInstances, IsCancelledWhenTheNodeReturns) {
     EXPECT_EQ(allocations(), 3) << "the next silence gets a spare too";
 }
 
+TEST_F(SpareInstances, TakesOverAfterASecondShortFault) {
+    const Uuid first = deploy();
+    testing::FakeNode& node = cluster.node_of(first);
+    for (int fault = 0; fault < 2; ++fault) {
+        EXPECT_THAT(cluster.live("web"), ElementsAre(first));
+        cluster.silence(node);
+        cluster.advance(seconds(5));
+        cluster.wake(node);
+        cluster.advance(seconds(14));
+    }
+    EXPECT_THAT(cluster.live("web"), ElementsAre(::testing::Ne(first)));
+}
+
+TEST_F(SpareInstances, OneLongSilenceIsReportedDuringTheBackoff) {
+    NodeProbes probes;
+    const Uuid node = Uuid::derived(Uuid{}, 1);
+    Instant now{1};
+    probes.watch({node}, now);
+    std::vector<std::size_t> reports;
+    for (const int silent_seconds : {4, 4, 4, 9, 9}) {
+        reports.push_back(0);
+        for (int tick = -8; tick < silent_seconds * 4; ++tick, now = now + milliseconds(250)) {
+            if (tick < 0) {
+                probes.heard(node, now);
+            }
+            reports.back() += probes.take_silent(3, now).size();
+        }
+    }
+    EXPECT_THAT(reports, ElementsAre(1U, 1U, 0U, 1U, 0U));
+}
+
 TEST_F(SpareInstances, OutlastsAnElectionWhileTheNodeIsSilent) {
     const Uuid first = deploy();
     cluster.silence(cluster.node_of(first));
