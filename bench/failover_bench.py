@@ -9,7 +9,8 @@ link is cut before the processes are killed, because a machine without power clo
   follower, leader   The only instance runs on that machine. With nomad-lite, its group sets `disconnect.spare`, and the visitor calls the load
                      balancer of a surviving machine. Nomad has no load balancer, so its visitor calls the instance's port on both survivors.
   pair               One of two instances dies (nomad-lite only).
-  shutdown           As follower, but in the order of a shutdown: the agent stops, then the tasks, and a second later the network.
+  shutdown           As follower, but in the order of a shutdown: the agent stops, then the tasks, and last the network. Another task
+                     needs 25 seconds to stop. A substitute for systemctl tells the agent that the machine is stopping.
   overload           Nothing dies. For --seconds, every core has four busy loops, and packets take 100 ms each way and 1% are lost
                      (nomad-lite only). The result is the number of spare instances.
 """
@@ -44,7 +45,7 @@ VISIT_INTERVAL, VISIT_TIMEOUT = 0.1, 20
 OUTAGE_MAX = 420
 # The visits go on for this long after the site has answered again.
 AFTERMATH = 5
-NETWORK_OUTLASTS_TASKS = 1
+SLOW_STOP = 25
 LINK_DELAY, LINK_LOSS = 0.1, 0.01
 BUSY_LOOPS_PER_CORE = 4
 SOL_PACKET, PACKET_VNET_HDR, ETH_P_ALL = 263, 15, 3
@@ -57,6 +58,10 @@ class Machines:
         self.hub = f"nl{cluster.tag}-hub"
         cluster.make_namespaces(VISITOR)
         Path(cluster.folder, "index.html").write_text("hello")
+        systemctl = Path(cluster.folder, "systemctl")
+        systemctl.write_text(f"#!/bin/sh\ntest -e {cluster.folder}/stopping && echo stopping\n")
+        systemctl.chmod(0o755)
+        self.power_timer: threading.Timer | None = None
         for number in MACHINES:
             cluster.clients.append(self.start(number))
         until("three nodes", lambda: [node["Status"] for node in self.api("nodes") or []] == ["ready"] * len(MACHINES))
@@ -77,8 +82,8 @@ class Machines:
                           f'client {{\n enabled = true\n network_interface = "eth0"\n cgroup_parent = "nl{self.cluster.tag}-{number}.slice"\n {publish}\n}}\n')
         common = Path(folder, f"{name}-client.hcl")
         common.write_text(NO_CLOUD + RAW_EXEC)
-        agent = Process([f"--net=/run/netns/{self.namespace(number)}", self.program, "agent", f"-config={config}", f"-config={common}"],
-                        folder, name, "nsenter")
+        agent = Process([f"--net=/run/netns/{self.namespace(number)}", "env", f"PATH={folder}:{os.environ['PATH']}", self.program, "agent",
+                         f"-config={config}", f"-config={common}"], folder, name, "nsenter")
         agent.name = name
         return agent
 
@@ -136,9 +141,18 @@ class Machines:
                 os.kill(int(pid), which)
 
     def shut_down(self, number: int) -> None:
+        Path(self.cluster.folder, "stopping").touch()
         self.cluster.clients[number - 1].terminate()
         self.send_signal(number, signal.SIGTERM)
-        threading.Timer(NETWORK_OUTLASTS_TASKS, self.power_off, [number]).start()
+        self.power_timer = threading.Timer(SLOW_STOP + 1, self.power_off, [number])
+        self.power_timer.start()
+
+    def start_slow_task(self, number: int) -> None:
+        script = f"trap 'sleep {SLOW_STOP}; exit' TERM; sleep 1000 & wait"
+        task = {"Name": "t", "Driver": "raw_exec", "KillTimeout": (SLOW_STOP + 5) * 10**9, "Config": {"command": "sh", "args": ["-c", script]}}
+        constraint = {"LTarget": "${node.unique.name}", "Operand": "=", "RTarget": f"m{number}"}
+        self.api("jobs", {"Job": {"ID": "slow", "Constraints": [constraint], "TaskGroups": [{"Name": "g", "Tasks": [task]}]}})
+        until("the slow task", lambda: self.api("job/slow/allocations")[0]["ClientStatus"] == "running")
 
     def degrade_link(self, number: int) -> None:
         """Sends the machine's packets through a delay line, since not every kernel has netem."""
@@ -181,6 +195,8 @@ def machines_of(program: str) -> Iterator[Machines]:
         try:
             yield machines
         finally:
+            if machines.power_timer:
+                machines.power_timer.cancel()
             for number in MACHINES:
                 machines.power_off(number)
 
@@ -192,6 +208,8 @@ def death(machines: Machines, case: str) -> dict[str, float]:
     survivors = [number for number in MACHINES if number != victim]
     machines.deploy([victim, survivors[1]] if case == "pair" else [victim])
     until("the site", lambda: machines.visit(list(MACHINES) if machines.is_nomad else survivors)[0])
+    if case == "shutdown":
+        machines.start_slow_task(victim)
     # Nodes die at any point between two heartbeats.
     time.sleep(random.uniform(2, 7))
     (machines.shut_down if case == "shutdown" else machines.power_off)(victim)

@@ -768,6 +768,9 @@ void Agent::leave(const std::function<bool()>& hurried) {
     if (client_ && !options_.dev) {
         client_->drain(hurried);
     }
+    if (client_) {
+        client_->prepare_for_shutdown();
+    }
     if (server_ && !options_.dev && !hurried()) {
         if (const auto left = server_->members().leave_cluster(kLeaveCluster); !left) {
             io::log_warn("server", "failed to leave the cluster: {}", left.error().message);
@@ -777,6 +780,7 @@ void Agent::leave(const std::function<bool()>& hurried) {
 
 void Agent::finish_stops(const std::function<bool()>& hurried) {
     if (client_) {
+        client_->prepare_for_shutdown();
         client_->finish_stops(
             [this](const Uuid& alloc) {
                 return server_ && is_stopped(server_->consensus().snapshot(), alloc);

@@ -1,6 +1,8 @@
 #include "agent/service_manager.h"
 
+#include "drivers/processes/run_program.h"
 #include "io/log.h"
+#include "io/program_lookup.h"
 
 #include <fmt/format.h>
 #include <sys/socket.h>
@@ -77,6 +79,14 @@ void notify_service_manager(ServiceState state) {
     if (fd >= 0) {
         ::close(fd);
     }
+}
+
+bool is_machine_shutting_down() {
+    constexpr Duration kSystemStateTimeout = seconds(5);
+    const auto state = drivers::run_program(
+        {io::find_program("systemctl"), "is-system-running"}, kSystemStateTimeout, "", {}, true
+    );
+    return state && state->output.starts_with("stopping");
 }
 
 }  // namespace nl::agent

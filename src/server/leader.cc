@@ -7,6 +7,7 @@
 #include "server/nodes/connection_events.h"
 #include "server/nodes/missed_heartbeats.h"
 #include "server/nodes/node_evals.h"
+#include "model/node_shutdown.h"
 #include "server/nodes/node_probes.h"
 #include "server/nodes/node_reachability.h"
 #include "server/runs/expiry.h"
@@ -342,7 +343,7 @@ struct Leader::Duties {
         }
     }
 
-    void choose_probed_nodes(Instant now) {
+    void choose_probed_nodes(Instant now, WallTime wall) {
         if (const auto nodes = spares.take_nodes(snapshot, now)) {
             for (const Uuid& id : probes.watch(*nodes, now)) {
                 streams.request_probes(id, probes.interval());
@@ -358,7 +359,13 @@ struct Leader::Duties {
         }
         for (const Uuid& id : probes.take_machines_to_probe(now)) {
             const model::Node* node = snapshot.node(id);
-            if (node != nullptr && node->status == model::NodeStatus::Ready && !streams.is_connected(id)) {
+            if (node == nullptr || node->status != model::NodeStatus::Ready || streams.is_connected(id)) {
+                continue;
+            }
+            if (node->attributes.contains(model::kShuttingDownAttribute) && heartbeats.size() > 1) {
+                probes.machine_shuts_down(id);
+                start_spares({id}, wall);
+            } else {
                 out.probe_machines.push_back({id, server_address_of(id).value_or(node->http_addr)});
             }
         }
@@ -393,7 +400,7 @@ struct Leader::Duties {
 
     void run(Instant now, WallTime wall) {
         follow_connections(now, wall);
-        choose_probed_nodes(now);
+        choose_probed_nodes(now, wall);
         broker.tick(now);
         if (disruptions.tick(now)) {
             look_for_room(now);

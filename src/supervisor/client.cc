@@ -219,6 +219,10 @@ void SupervisorClient::list(OnList done) {
 void SupervisorClient::restart(OnDone done) {
     request_done(Kind::Restart, Words{}, std::move(done));
 }
+void SupervisorClient::interrupt(OnDone done) {
+    request_done(Kind::Interrupt, Words{}, std::move(done));
+}
+
 void SupervisorClient::shutdown(OnDone done) {
     request_done(Kind::Shutdown, Words{}, std::move(done));
 }

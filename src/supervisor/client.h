@@ -55,6 +55,8 @@ public:
     void restart(OnDone done);
     /// Ends supervisor and guardian; fails while a task runs.
     void shutdown(OnDone done);
+    /// Stops the tasks that have a kill signal, for a shutdown. Fails while one of them runs.
+    void interrupt(OnDone done);
 
     /// Of the last greeting; 0 before.
     int supervisor_pid() const { return supervisor_pid_.load(); }

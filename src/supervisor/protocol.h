@@ -35,6 +35,7 @@ enum class Kind : std::uint16_t {
     List = 7,
     Shutdown = 8,
     Restart = 9,
+    Interrupt = 10,
     // Supervisor to agent.
     Reply = 64,
     Failure = 65,
@@ -204,6 +205,8 @@ struct SpawnSpec {
     bool own_cwd{};
     /// How long it may take to end when the machine shuts down; 0: as long as the machine waits.
     std::int64_t kill_timeout_ns{};
+    /// The signal that it needs then instead of the machine's SIGTERM, or 0.
+    std::int64_t kill_signal{};
 
     std::string encode() const {
         FieldWriter w;
@@ -234,6 +237,7 @@ struct SpawnSpec {
         w.list(65, owned_cgroups);
         w.number(66, own_cwd ? 1 : 0);
         w.number(67, kill_timeout_ns);
+        w.number(68, kill_signal);
         return w.out();
     }
     static std::optional<SpawnSpec> decode(std::string_view payload) {
@@ -321,6 +325,9 @@ struct SpawnSpec {
                     break;
                 case 67:
                     s.kill_timeout_ns = r.number();
+                    break;
+                case 68:
+                    s.kill_signal = r.number();
                     break;
                 default:
                     break;

@@ -7,6 +7,7 @@
 #include "agent/node/parts/node_facts.h"
 #include "agent/node/parts/node_network.h"
 #include "agent/node/self_drain.h"
+#include "agent/service_manager.h"
 #include "agent/node/state_lock.h"
 #include "agent/publishing/balancer_process.h"
 #include "drivers/files/blob_store.h"
@@ -15,6 +16,7 @@
 #include "io/entropy.h"
 #include "io/files.h"
 #include "io/log.h"
+#include "model/node_shutdown.h"
 
 #include <algorithm>
 #include <future>
@@ -36,6 +38,7 @@ public:
 
     Result<void> open();
     Result<void> start() override;
+    void prepare_for_shutdown() override;
     void stop() override;
     void end_tasks(Duration patience) override;
     void finish_stops(
@@ -87,6 +90,7 @@ private:
     std::unique_ptr<drivers::CheckProber> checks_;
     drivers::CsiHost csi_{[this](client::CsiDone done) { loop_.feed(std::move(done)); }};
     bool started_{false};
+    bool is_shutting_down_{false};
     bool stopped_{false};
     /// Accessed only on the loop.
     bool node_started_{false};
@@ -212,6 +216,24 @@ Result<void> ClientHostImpl::start() {
 }
 
 // Also after an open() that failed half way.
+void ClientHostImpl::prepare_for_shutdown() {
+    is_shutting_down_ = is_running() && is_machine_shutting_down();
+    if (!is_shutting_down_ || connected_to().empty()) {
+        return;
+    }
+    io::log_info("client", "the machine is shutting down: notifying the servers");
+    facts_.announce_shutdown();
+    constexpr Duration kAnnouncementTimeout = seconds(2);
+    await_node_attribute(
+        {.ask = setup_.options.ask_api,
+         .node = setup_.identity.id,
+         .secret = setup_.identity.secret,
+         .how = {},
+         .hurried = [end = io::now() + kAnnouncementTimeout] { return io::now() >= end; }},
+        model::kShuttingDownAttribute
+    );
+}
+
 void ClientHostImpl::stop() {
     if (std::exchange(stopped_, true)) {
         return;
@@ -249,6 +271,10 @@ void ClientHostImpl::stop() {
         // anew if they miss it for long.
         names_.end_server();
         drivers_.registry().supervised().end_helpers();
+    }
+    if (is_shutting_down_ && !loop_.node().all_ended()) {
+        io::log_info("client", "waiting for the tasks with a kill_signal, up to their kill_timeout");
+        drivers_.registry().supervised().interrupt_tasks();
     }
     drivers_.stop();
     names_.stop();

@@ -77,6 +77,9 @@ public:
     /// Does what client { drain_on_shutdown } asks for, if anything, and waits for the tasks that
     /// are told to end. `hurried` tells when nobody wants to wait any longer.
     virtual void drain(const std::function<bool()>& hurried) = 0;
+    /// If the machine is shutting down, tells the servers so that they start spares, and makes stop()
+    /// send tasks their kill signals.
+    virtual void prepare_for_shutdown() = 0;
     /// Ends the session and the threads; tasks run on, and where there are none the node's helper
     /// processes end too.
     virtual void stop() = 0;

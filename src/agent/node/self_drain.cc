@@ -1,6 +1,7 @@
 #include "agent/node/self_drain.h"
 
 #include "agent/http/buffered_response.h"
+#include "base/value_access.h"
 #include "io/clock.h"
 #include "wire/value_json.h"
 
@@ -102,6 +103,20 @@ Result<void> drain_self(const SelfDrain& drain) {
         index = next;
     }
     return fail(ErrorCode::Timeout, "timed out waiting for the servers to complete the drain");
+}
+
+void await_node_attribute(const SelfDrain& node, const char* name) {
+    while (!node.hurried()) {
+        api::Request request;
+        request.method = "GET";
+        request.path = "/v1/node/" + node.node.str();
+        const auto response = ask(node, std::move(request));
+        const Value stored = wire::parse_json(response ? response->body : "").value_or(Value());
+        if (value_at(stored, {"Attributes", name}) != nullptr) {
+            return;
+        }
+        std::this_thread::sleep_for(kAnswerLook);
+    }
 }
 
 }  // namespace nl::agent

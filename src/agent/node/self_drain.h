@@ -28,4 +28,7 @@ Duration drain_deadline(const DrainConfig& how);
 /// did not take it), Timeout (its deadline went by unnoticed), Aborted (hurried).
 Result<void> drain_self(const SelfDrain& drain);
 
+/// Waits until the servers have stored an attribute of the node, or until `node.hurried()`.
+void await_node_attribute(const SelfDrain& node, const char* name);
+
 }  // namespace nl::agent

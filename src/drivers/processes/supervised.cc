@@ -128,6 +128,23 @@ void Supervised::end_helpers() {
     }
 }
 
+void Supervised::interrupt_tasks() {
+    // By default, systemd kills the agent after 90 seconds.
+    constexpr std::chrono::seconds kInterruptTimeout{80};
+    const auto deadline = std::chrono::steady_clock::now() + kInterruptTimeout;
+    while (std::chrono::steady_clock::now() < deadline) {
+        const auto reply = std::make_shared<std::promise<bool>>();
+        std::future<bool> is_busy = reply->get_future();
+        client_->interrupt([reply](Result<void> result) {
+            reply->set_value(!result && result.error().code == ErrorCode::FailedPrecondition);
+        });
+        if (is_busy.wait_until(deadline) != std::future_status::ready || !is_busy.get()) {
+            return;
+        }
+        std::this_thread::sleep_for(kEndPause);
+    }
+}
+
 void Supervised::add_exit_note(ExitNote note) {
     const std::scoped_lock lock(mutex_);
     exit_notes_.push_back(std::move(note));
@@ -192,6 +209,7 @@ void Supervised::start(
 ) {
     spec.id = task.id.str();
     spec.kill_timeout_ns = task.kill_timeout.ns;
+    spec.kill_signal = task.kill_signal == SIGTERM ? 0 : task.kill_signal;
     if (spec.owned_cgroups.empty() && !spec.borrowed_cgroups) {
         add_cgroup(cgroups_, task, cores_for(task), spec);
     }
@@ -520,6 +538,7 @@ Result<std::unique_ptr<client::ExecProcess>> Supervised::exec(
         program.id = fmt::format("{}{}{}-{}", id.str(), kExecMark, ::getpid(), next_exec_++);
     }
     program.borrowed_cgroups = true;
+    program.kill_signal = 0;
     program.cgroup_settings.clear();
     program.stdout_prefix.clear();
     program.stderr_prefix.clear();

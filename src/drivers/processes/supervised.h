@@ -95,6 +95,9 @@ public:
     /// Ends the helper processes too, when nobody will come back to them. Waits until they have let
     /// go of the last task's control group, a second at most.
     void end_helpers();
+    /// For a shutdown of the machine: sends tasks their explicit kill signals before the machine
+    /// sends SIGTERM, and waits until they have exited, 80 seconds at most.
+    void interrupt_tasks();
 
 private:
     Supervised(Options options, EventSink sink);

@@ -73,6 +73,7 @@ bool Server::write_record(const Task& task) {
     w.text(56, boot_id_);
     w.number(57, task.owns_cgroups ? 1 : 0);
     w.number(59, task.kill_timeout_ns);
+    w.number(68, task.kill_signal);
     if (task.state == Task::State::Exited) {
         task.exit.write(w);
     }
@@ -191,6 +192,9 @@ void Server::adopt(const std::string& file, std::uint64_t serial) {
                 break;
             case 59:
                 task->kill_timeout_ns = r.number();
+                break;
+            case 68:
+                task->kill_signal = r.number();
                 break;
             default:
                 break;

@@ -196,6 +196,13 @@ void Server::serve(std::uint64_t connection, const FrameHeader& header, std::str
             }
             send(connection, make_frame(Kind::Reply, header.id, ""));
             leave();
+        case Kind::Interrupt:
+            if (interrupt_tasks(monotonic_ns())) {
+                fail(connection, header.id, EBUSY, "tasks are stopping");
+            } else {
+                send(connection, make_frame(Kind::Reply, header.id, ""));
+            }
+            return;
         case Kind::Restart:
             send(connection, make_frame(Kind::Reply, header.id, ""));
             _exit(75);
@@ -307,6 +314,7 @@ std::unique_ptr<Task> Server::make_task(const SpawnSpec& spec, std::uint64_t ser
     task->log_max_files = spec.log_max_files;
     task->log_max_bytes = spec.log_max_bytes;
     task->kill_timeout_ns = spec.kill_timeout_ns;
+    task->kill_signal = spec.kill_signal;
     return task;
 }
 

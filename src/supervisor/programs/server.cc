@@ -182,6 +182,23 @@ void Server::pump(Task& task, LogStream& stream, Source source) {
     }
 }
 
+bool Server::interrupt_tasks(std::int64_t now) {
+    bool is_any_running = false;
+    for (const auto& [serial, task] : tasks_) {
+        if (task->state == Task::State::Exited || task->kill_signal == 0) {
+            continue;
+        }
+        is_any_running = true;
+        if (task->kill_at_ns == 0) {
+            task->is_interrupted = true;
+            task->kill_at_ns = now + task->kill_timeout_ns;
+            timed_.insert(serial);
+            syscall(SYS_pidfd_send_signal, task->pidfd, static_cast<int>(task->kill_signal), nullptr, 0);
+        }
+    }
+    return is_any_running;
+}
+
 // Every process has been told to end, and systemd waits 90 seconds for those that do not: a task
 // that ignores the signal, as the first process of a container does without a handler, and
 // ourselves.
@@ -189,6 +206,7 @@ void Server::hurry_shutdown(std::int64_t now) {
     if (is_idle()) {
         leave();
     }
+    interrupt_tasks(now);
     for (const auto& [serial, task] : tasks_) {
         if (task->state != Task::State::Exited && task->kill_at_ns == 0 &&
             task->kill_timeout_ns > 0) {

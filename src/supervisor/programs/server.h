@@ -76,6 +76,9 @@ struct Task {
     LogStream err;
     ExitInfo exit;
     std::int64_t kill_timeout_ns{};
+    std::int64_t kill_signal{};
+    /// It got `kill_signal` because of a shutdown, so its exit code says nothing about its work.
+    bool is_interrupted{};
     /// Monotonic; 0: no.
     std::int64_t kill_at_ns{};
     std::int64_t recheck_at_ns{};
@@ -129,6 +132,8 @@ private:
     void pump(Task& task, LogStream& stream, Source source);
     void timers();
     void hurry_shutdown(std::int64_t now);
+    /// Stops the tasks that have a `kill_signal`. Returns true while one of them is running.
+    bool interrupt_tasks(std::int64_t now);
     bool is_idle() const;
     [[noreturn]] static void leave();
     int timeout_ms() const;

@@ -192,7 +192,7 @@ void Server::finish(Task& task, ExitInfo exit) {
     task.pidfd = -1;
     task.kill_at_ns = 0;
     task.state = Task::State::Exited;
-    exit = machine_ends != 0 ? exit_unknown() : std::move(exit);
+    exit = machine_ends != 0 || task.is_interrupted ? exit_unknown() : std::move(exit);
     exit.id = task.id;
     task.exit = std::move(exit);
     remove_cgroups(std::exchange(task.cgroups, {}));

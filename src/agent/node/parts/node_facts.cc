@@ -6,6 +6,7 @@
 #include "drivers/fingerprint/slow.h"
 #include "io/log.h"
 #include "model/agent_service.h"
+#include "model/node_shutdown.h"
 
 #include <algorithm>
 #include <iterator>
@@ -111,6 +112,13 @@ void NodeFingerprinter::set_vault_attributes(StringMap attributes) {
     });
 }
 
+void NodeFingerprinter::announce_shutdown() {
+    loop_->post([this] {
+        is_shutting_down_ = true;
+        publish_fingerprint();
+    });
+}
+
 void NodeFingerprinter::publish_fingerprint() {
     model::Node out = drivers::fingerprint_host(host_options(*setup_));
     drivers_->registry().network().add_facts(out);
@@ -132,6 +140,9 @@ void NodeFingerprinter::publish_fingerprint() {
         out.attributes.merge(publisher_->attributes());
     }
     out.attributes.insert(problem_attributes_.begin(), problem_attributes_.end());
+    if (is_shutting_down_) {
+        out.attributes[model::kShuttingDownAttribute] = "true";
+    }
     out.links = drivers::cloud_links(more_attributes_);
     if (!setup_->options.config.nomad_service_discovery.value_or(true)) {
         out.attributes.insert_or_assign("nomad.service_discovery", "false");

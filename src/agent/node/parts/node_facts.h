@@ -39,6 +39,8 @@ public:
     void publish_fingerprint();
     /// Sets the node attributes fingerprinted from Vault. Thread-safe.
     void set_vault_attributes(StringMap attributes);
+    /// Adds model::kShuttingDownAttribute. Thread-safe.
+    void announce_shutdown();
     /// Takes effect with the next fingerprint. Call on the loop.
     void set_network_attributes(StringMap attributes) {
         network_attributes_ = std::move(attributes);
@@ -64,6 +66,7 @@ private:
     StringMap vault_attributes_;
     StringMap network_attributes_;
     StringMap problem_attributes_;
+    bool is_shutting_down_{false};
 };
 
 }  // namespace nl::agent
