@@ -7,6 +7,7 @@ import re
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 WORK = os.path.join(ROOT, "build", "machine")
@@ -62,16 +63,46 @@ def run(tree: str, first: str, options: str, *, kernel: str | None = None, kvm: 
     return start(tree, INIT % first, options, ["-no-reboot"], kernel=kernel, kvm=kvm)
 
 
+def make_disk(tree: str, size_gb: int) -> str:
+    disk = tree + ".disk"
+    with open(disk, "wb") as f:
+        f.truncate(size_gb << 30)
+    subprocess.run(["mkfs.ext4", "-q", "-F", "-d", tree, disk], check=True)
+    return disk
+
+
+def make_debian13(packages: tuple[str, ...]) -> str:
+    """Returns the cached root directory of a Debian 13 with systemd, its own kernel and these packages."""
+    tree = WORK + "/debian13"
+    included = ",".join(("systemd-sysv", "udev", "dbus", "linux-image-cloud-amd64", *packages))
+    made = Path(tree, "made")
+    if not made.exists() or made.read_text() != included:
+        shutil.rmtree(tree, ignore_errors=True)
+        os.makedirs(WORK, exist_ok=True)
+        subprocess.run(["mmdebstrap", "--quiet", "--variant=minbase", f"--include={included}", "trixie", tree], check=True)
+        made.write_text(included)
+    return tree
+
+
+def run_system(tree: str) -> int:
+    """Boots a tree of make_debian13() from a disk, with its own kernel. Returns as run() does."""
+    disk = make_disk(tree, 16)
+    (kernel,), (initrd,) = glob.glob(tree + "/boot/vmlinuz-*"), glob.glob(tree + "/boot/initrd.img-*")
+    # With -icount, the guest's clock follows its instructions, so its timeouts do not expire on a busy host.
+    hardware = ["-accel", "tcg", "-icount", "shift=0", "-cpu", "Nehalem", "-drive", f"file={disk},if=virtio,format=raw,cache=unsafe"]
+    try:
+        return run_qemu(hardware, kernel, initrd, "root=/dev/vda rw mitigations=off systemd.show_status=false")
+    finally:
+        os.unlink(disk)
+
+
 def run_from_disk(tree: str, first: str, options: str, *, disk_gb: int = 8) -> int:
     """Boots the system from a disk, so that its files survive a reboot."""
     kernel = find_kernel()
     modules = glob.glob(WORK + "/kernel/lib/modules/*")[0]
     shutil.copytree(modules, f"{tree}/lib/modules/{os.path.basename(modules)}", dirs_exist_ok=True)
     subprocess.run(["depmod", "-b", tree, os.path.basename(modules)], check=True)
-    disk = tree + ".disk"
-    with open(disk, "wb") as f:
-        f.truncate(disk_gb << 30)
-    subprocess.run(["mkfs.ext4", "-q", "-F", "-d", tree, disk], check=True)
+    disk = make_disk(tree, disk_gb)
     small = tree + ".start"
     shutil.rmtree(small, ignore_errors=True)
     for folder in ("dev", "new"):
@@ -95,9 +126,13 @@ def start(tree: str, init: str, options: str, more: list[str], *, kernel: str | 
     subprocess.run(f"find . | cpio -o -H newc --quiet | gzip -1 > {archive}", shell=True, cwd=tree, check=True)
     # In some virtual machines, /dev/kvm exists but Debian's kernel does not boot with it.
     accelerator = ["-enable-kvm", "-cpu", "host"] if kvm else ["-accel", "tcg,thread=multi", "-cpu", "max"]
+    return run_qemu([*accelerator, "-smp", "2", *more], kernel or find_kernel(), archive, options)
+
+
+def run_qemu(hardware: list[str], kernel: str, initrd: str, options: str) -> int:
     with subprocess.Popen(
-        ["qemu-system-x86_64", *accelerator, "-m", "4096", "-smp", "2", "-nographic", "-nic", "none", *more, "-kernel", kernel or find_kernel(),
-         "-initrd", archive, "-append", f"console=ttyS0 panic=-1 quiet {options}"],
+        ["qemu-system-x86_64", *hardware, "-m", "4096", "-nographic", "-nic", "none", "-kernel", kernel,
+         "-initrd", initrd, "-append", f"console=ttyS0 panic=-1 quiet {options}"],
         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, errors="replace",
     ) as machine:
         result = 1
