@@ -23,11 +23,6 @@ namespace {
 
 using MachineProblems = std::vector<model::NodeProblem>;
 
-constexpr std::uint64_t kFullDiskBytes = std::uint64_t{1} << 30U;
-constexpr std::uint64_t kFullDiskInodes = 5000;
-constexpr std::uint64_t kFullDiskDivisor = 20;
-constexpr std::uint64_t kLowDiskFactor = 3;
-
 std::string quote_for_shell(const std::string& text) {
     return "'" + strings::replace_all(text, "'", "'\\''") + "'";
 }
@@ -39,12 +34,6 @@ struct statvfs file_system_of(std::filesystem::path path) {
         path = path.parent_path();
     }
     return out;
-}
-
-DiskSpace space_of(const struct statvfs& disk) {
-    return {
-        disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize, disk.f_files, disk.f_favail
-    };
 }
 
 MachineProblems without_ignored(MachineProblems problems, const MachineCheckOptions& options) {
@@ -201,25 +190,6 @@ DiskLevel level_of_other_disk(const MachineCheckOptions& options, const std::str
 }
 
 }  // namespace
-
-DiskLevel disk_level(
-    const DiskSpace& space, std::optional<std::uint64_t> min_free_bytes, bool was_full
-) {
-    if (min_free_bytes == 0U || space.total_bytes == 0) {
-        return DiskLevel::Sufficient;
-    }
-    const auto level = [&](std::uint64_t available, std::uint64_t minimum) {
-        if (available < minimum + (was_full ? minimum / 2 : 0)) {
-            return DiskLevel::Full;
-        }
-        return available < minimum * kLowDiskFactor ? DiskLevel::Low : DiskLevel::Sufficient;
-    };
-    const std::uint64_t bytes = std::min(space.total_bytes / kFullDiskDivisor, kFullDiskBytes);
-    const std::uint64_t inodes = std::min(space.total_inodes / kFullDiskDivisor, kFullDiskInodes);
-    return std::max(
-        level(space.free_bytes, min_free_bytes.value_or(bytes)), level(space.free_inodes, inodes)
-    );
-}
 
 MachineProblems check_disks(const MachineCheckOptions& options, bool was_full) {
     DiskLevel worst = DiskLevel::Sufficient;

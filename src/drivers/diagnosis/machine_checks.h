@@ -3,6 +3,7 @@
 // node share these checks. They change nothing and send nothing over the network.
 
 #include "drivers/diagnosis/firewall_checks.h"
+#include "drivers/usage/disk_level.h"
 #include "model/node_problems.h"
 
 #include <cstdint>
@@ -27,22 +28,6 @@ struct MachineCheckOptions {
     /// The directories of writable host volumes, which may be on other disks.
     std::vector<std::string> volume_directories{};
 };
-
-struct DiskSpace {
-    std::uint64_t total_bytes{};
-    std::uint64_t free_bytes{};
-    /// 0 if the file system has no limit.
-    std::uint64_t total_inodes{};
-    std::uint64_t free_inodes{};
-};
-
-enum class DiskLevel : unsigned char { Sufficient, Low, Full };
-
-/// A disk is full below 5% or 1 GiB of free space, whichever is less, and low below three times
-/// that. A disk that `was_full` needs half as much again, so that its state does not flap.
-DiskLevel disk_level(
-    const DiskSpace& space, std::optional<std::uint64_t> min_free_bytes, bool was_full
-);
 
 /// Checks the free space. This is fast.
 std::vector<model::NodeProblem> check_disks(const MachineCheckOptions& options, bool was_full);
