@@ -22,6 +22,8 @@ namespace nl::protocol {
 /// | Images: names | Images: ID, Layers, Digests, Volumes and Tagged of each that the engine has |
 /// | Pull: names, PullID | Pulls: "" if it is done, else the error; absent while it runs. A pull
 ///   starts once for each PullID. |
+/// | NeededImages: IDs, CollectImages | The private tags of other images go if the disk is low, and
+///   with CollectImages also if a registry has them. |
 /// | Files: {NAME: {Directory, Paths}} | Files: {NAME: {Entries, Contents}} |
 inline constexpr auto kEngineCall = static_cast<CallMethod>(75);
 /// The attribute of nodes that support kEngineCall.

@@ -8,6 +8,7 @@
 #include "api/regions/elsewhere.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "api/volumes/engine_queries.h"
 #include "base/letters.h"
 #include "model/operator.h"
 #include "wire/json.h"
@@ -305,10 +306,24 @@ Outcome metrics(const Request& request, const PathValues&, const Context& contex
     return json_response(metrics_json(found, context.wall));
 }
 
-Outcome collect_garbage(const Request&, const PathValues&, const Context&) {
-    return ask_servers({CollectGarbage{}}, [](const Context&, const ServerAnswered& answered) {
-        return answered.result ? empty_response() : error_response(answered.result.error());
-    });
+Outcome collect_garbage(const Request&, const PathValues&, const Context& context) {
+    // The collection deletes stopped jobs, so their images are listed before it.
+    const Value::Map query{{"NeededImages", needed_images(context)}, {"CollectImages", true}};
+    return ask_servers(
+        {CollectGarbage{}},
+        [query](const Context& now, const ServerAnswered& answered) -> Outcome {
+            if (!answered.result) {
+                return error_response(answered.result.error());
+            }
+            return query_engines(
+                now,
+                "",
+                "",
+                query,
+                [](const Context&, const Value::List&) -> Outcome { return empty_response(); }
+            );
+        }
+    );
 }
 
 Outcome reconcile(const Request&, const PathValues&, const Context&) {
@@ -503,7 +518,9 @@ Outcome export_log(const Request& request, const PathValues&, const Context& con
 }
 
 constexpr Route kAgentRoutes[] = {
-    {{kGet, "/v1/agent/self", Where::Local, "agent:read", ""}, "Read this agent's configuration and status.", agent_self},
+    {{kGet, "/v1/agent/self", Where::Local, "agent:read", ""},
+     "Read this agent's configuration and status.",
+     agent_self},
     {{kGet, "/v1/agent/members", Where::Local, "node:read", ""},
      "List the servers.",
      members,
@@ -534,7 +551,8 @@ constexpr Route kAgentRoutes[] = {
      export_log,
      {.regional = true}},
     {{kGet, "/v1/metrics", Where::Local, "anon", "format"}, "Read this agent's metrics.", metrics},
-    {{kGet, "/v1/openapi.json", Where::Local, "anon", ""}, "Read this OpenAPI description.", openapi},
+    {{kGet, "/v1/openapi.json", Where::Local, "anon", ""}, "Read this OpenAPI description.", openapi
+    },
 
     {{kGet, "/v1/status/leader", Where::Local, "anon", ""},
      "Read the leader's address.",

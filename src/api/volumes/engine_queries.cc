@@ -109,10 +109,34 @@ Result<Value::Map> read_engine_query(const Value& body) {
     return query;
 }
 
+/// Only an image that is pinned by its digest gets a private tag, and the digest is then its ID.
+std::set<std::string> pinned_digests(const model::Job& job) {
+    std::set<std::string> out;
+    for (const model::TaskGroup& group : job.task_groups) {
+        for (const model::Task& task : group.tasks) {
+            if (const std::string image = text_at(task.config, {"image"}); image.contains('@')) {
+                out.insert(image.substr(image.find('@') + 1));
+            }
+        }
+    }
+    return out;
+}
+
+/// As for `job rollback`, a version without deployments counts as healthy.
+bool is_revert_candidate(const model::Job& job) {
+    const auto is_deployed = [](const model::TaskGroup& group) {
+        return group.update && group.update->max_parallel > 0;
+    };
+    return job.stable || std::ranges::none_of(job.task_groups, is_deployed);
+}
+
 Outcome put_engine_query(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const Value body, body_object(request));
     NL_TRY(Value::Map query, read_engine_query(body));
     const std::string namespace_ = namespace_of(request);
+    if (flag_at(body, {"UpdateNeededImages"})) {
+        query["NeededImages"] = needed_images(context);
+    }
     Value::List known;
     for (const model::HostVolume& volume : context.state.host_volumes(namespace_)) {
         if (std::ranges::count(list_at(query, {"Volumes"}), Value(volume.name)) > 0) {
@@ -137,10 +161,34 @@ constexpr Route kEngineQueryRoutes[] = {
      "Ask the nodes' Docker engines about a job's images and existing data.",
      put_engine_query,
      {.body = "{Job:string NodeID:string Volumes:[]string Paths:[]string Images:[]string "
-              "Pull:[]string PullID:string Files:object}"}},
+              "Pull:[]string PullID:string Files:object UpdateNeededImages:boolean}"}},
 };
 
 }  // namespace
+
+Value::List needed_images(const Context& context) {
+    // A failed deployment returns to the first of these, and a rollback from there to the second.
+    constexpr std::size_t kHealthyReleasesKept = 2;
+    std::set<std::string> needed;
+    for (const state::JobRow& row : context.state.jobs()) {
+        needed.merge(pinned_digests(*row.job));
+        std::vector<std::set<std::string>> releases;
+        for (const state::JobVersionRow& version :
+             context.state.job_versions(row.job->namespace_, row.job->id)) {
+            if (is_revert_candidate(*version.job)) {
+                std::set<std::string> digests = pinned_digests(*version.job);
+                std::erase(releases, digests);
+                releases.insert(releases.begin(), std::move(digests));
+            }
+        }
+        releases.resize(kHealthyReleasesKept);
+        for (std::set<std::string>& digests : releases) {
+            needed.merge(digests);
+        }
+    }
+    Value::List out(needed.begin(), needed.end());
+    return out;
+}
 
 Outcome query_engines(
     const Context& context,

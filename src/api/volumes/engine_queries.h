@@ -15,6 +15,10 @@ namespace nl::api {
 /// `NodeName` and `AllowsVolumes`. The nodes that run the job or have its volumes come first.
 using AfterEngineQuery = std::function<Outcome(const Context&, const Value::List& answers)>;
 
+/// Returns the query's NeededImages: those of every job, even a stopped one, and of the versions
+/// that a revert would choose.
+Value::List needed_images(const Context& context);
+
 /// Adds the job's name and allocations to `query`, and asks the ready nodes that support it. In a
 /// large cluster, it asks only the first few.
 Outcome query_engines(

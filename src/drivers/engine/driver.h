@@ -10,6 +10,7 @@
 #include "drivers/engine/images.h"
 #include "drivers/engine/inspector.h"
 #include "drivers/engine/options/create.h"
+#include "drivers/engine/pull_grants.h"
 #include "drivers/engine/sandboxes.h"
 #include "drivers/engine/task_networks.h"
 #include "drivers/processes/core_pool.h"
@@ -82,6 +83,9 @@ private:
     // driver_start.cc
     void run_start(const client::TaskSpec& spec, Ticket ticket);
     Result<std::shared_ptr<Task>> make(const client::TaskSpec& spec);
+    Result<std::string> acquire_image(
+        const client::TaskSpec& spec, ContainerPlan& plan, const Images::Say& notify
+    );
     Result<Value> start_container(const std::string& container);
     void run_recover(const client::TaskHandle& handle, Ticket ticket);
 
@@ -113,6 +117,7 @@ private:
     EngineClient engine_;
     EngineCancel stop_;
     Images images_;
+    PullGrants grants_{directory_ + "/pull_grants"};
     EngineInspector inspector_{engine_, policy_, images_, stop_};
     Containers containers_;
     Sandboxes sandboxes_;

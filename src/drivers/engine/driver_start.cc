@@ -65,6 +65,61 @@ void EngineDriver::run_start(const client::TaskSpec& spec, Ticket ticket) {
     }
 }
 
+/// Returns the image's ID, and makes the plan use it where the name could stand for another image.
+Result<std::string> EngineDriver::acquire_image(
+    const client::TaskSpec& spec, ContainerPlan& plan, const Images::Say& notify
+) {
+    const auto id_of = [this](const std::string& image) {
+        const std::string target = "/images/" + percent_encode(image) + "/json";
+        return text_at(
+            engine_.call("GET", target, {}, policy_.call_timeout, &stop_).value_or(Value()), {"Id"}
+        );
+    };
+    // The tag may have moved since this version was deployed. A node that lacks the image of that
+    // time has its own copy under the tag. In the containerd image store, a digest is also an ID.
+    const std::string named = plan.image;
+    const bool has_digest = parse_image(named).digest;
+    const auto label = plan.config.labels.find(kImageIdLabel);
+    const bool has_label = label != plan.config.labels.end();
+    const std::string digest = has_digest ? named.substr(named.find('@') + 1) : "";
+    const std::string pin = has_label ? label->second : digest;
+    std::string local = pin.starts_with("sha256:") ? id_of(pin) : "";
+    const bool checks_login = has_digest && plan.force_pull && !has_label;
+    if (checks_login && local.empty()) {
+        local = id_of(named);
+    }
+    const PullGrants::User user{spec.namespace_, spec.job_id, spec.id.str(), !plan.login.empty()};
+    bool uses_local = !local.empty() && (!checks_login || grants_.allows(local, user));
+    Result<std::string> acquired;
+    if (!uses_local) {
+        const bool must_pull =
+            plan.load.empty() && (plan.force_pull || (user.has_own_login && id_of(named).empty()));
+        acquired = images_.acquire(plan, user.task, notify, stop_);
+        if (acquired && must_pull) {
+            grants_.grant(*acquired, user);
+        }
+        // The registry could only have sent the same image again.
+        uses_local = !acquired && !local.empty() && !grants_.is_restricted(local) &&
+                     !is_refused_login(acquired.error());
+    }
+    if (uses_local) {
+        plan.image = local;
+        plan.force_pull = false;
+        acquired = images_.acquire(plan, user.task, notify, stop_);
+    }
+    NL_TRY(std::string image, std::move(acquired));
+    if (uses_local && image == digest) {
+        images_.keep(image, named, stop_);
+    }
+    if (policy_.engine == Engine::Podman || uses_local) {
+        // Podman's Docker-compatible API may resolve the name to a different image.
+        Value::Map body = *plan.create.as_map();
+        body["Image"] = image;
+        plan.create = std::move(body);
+    }
+    return image;
+}
+
 Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::TaskSpec& spec) {
     open_to_image_user(spec);
     EnginePolicy policy = policy_;
@@ -89,46 +144,7 @@ Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::Tas
     const auto notify = [this, id = spec.id](const std::string& message) {
         tell({{}, id, client::DriverMessage{message}});
     };
-    // The tag may have moved since this version was deployed. A node that lacks the image of that
-    // time has its own copy under the tag. In the containerd image store, a digest is also an ID.
-    const std::string named = plan.image;
-    const bool has_digest = parse_image(named).digest;
-    const auto label = plan.config.labels.find(kImageIdLabel);
-    const std::string pin = label != plan.config.labels.end() ? label->second
-                            : has_digest && !plan.force_pull  ? named.substr(named.find('@') + 1)
-                                                              : "";
-    const Value pinned = pin.starts_with("sha256:")
-                             ? engine_
-                                   .call(
-                                       "GET",
-                                       "/images/" + percent_encode(pin) + "/json",
-                                       {},
-                                       policy_.call_timeout,
-                                       &stop_
-                                   )
-                                   .value_or(Value())
-                             : Value();
-    const bool is_pinned = !pinned.is_null();
-    if (is_pinned) {
-        plan.image = pin;
-        plan.force_pull = false;
-    }
-    auto acquired = images_.acquire(plan, spec.id.str(), notify, stop_);
-    if (!acquired && has_digest && plan.force_pull && !is_refused_login(acquired.error())) {
-        // The registry could only have sent the same image again.
-        plan.force_pull = false;
-        acquired = images_.acquire(plan, spec.id.str(), notify, stop_);
-    }
-    NL_TRY(const std::string image, std::move(acquired));
-    if (is_pinned && (has_digest || value_at(pinned, {"Descriptor"}) != nullptr)) {
-        images_.keep(image, named, stop_);
-    }
-    if (policy_.engine == Engine::Podman || is_pinned) {
-        // Podman's Docker-compatible API may resolve the name to a different image.
-        Value::Map body = *plan.create.as_map();
-        body["Image"] = image;
-        plan.create = std::move(body);
-    }
+    NL_TRY(const std::string image, acquire_image(spec, plan, notify));
     NL_TRY_VOID(check_no_outside_writer(engine_, policy.call_timeout, stop_, spec, plan));
     const CreatedVolumeSetup volumes{
         engine_, containers_, policy, stop_, notify, directory_ + "/volume_manifests"
@@ -236,6 +252,7 @@ void EngineDriver::run_recover(const client::TaskHandle& handle, Ticket ticket) 
         tell({ticket, handle.id, client::Recovered{handle}});
         return;
     }
+    grants_.grant_recovered(kept->image, handle.id.str());
     // Containers survive a brief engine outage, so assume that the task is running unless the
     // engine returns NotFound.
     const auto there = engine_.call(

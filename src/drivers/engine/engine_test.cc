@@ -443,6 +443,7 @@ TEST_F(EngineTest, ARefusedLoginIsToldByWordsWhateverTheStatus) {
         {engine_error(404, R"({"message":"manifest for a:9 not found: manifest unknown"})"), false},
         {engine_error(500, R"({"message":"dial tcp: lookup r: no such host"})"), false},
         {engine_error(500, R"({"message":"toomanyrequests: You have reached your limit"})"), false},
+        {{ErrorCode::Unavailable, "failed to authorize: GET http://r/token: 503 Service Unavailable"}, false},
         {{ErrorCode::Cancelled, "cancelled"}, false},
     };
     for (const auto& [error, refused] : cases) {

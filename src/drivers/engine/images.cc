@@ -19,10 +19,6 @@ namespace {
 
 constexpr Duration kProgressInterval = seconds(5);
 constexpr Duration kImageRemovalTimeout = seconds(60);
-/// Unused images with a private tag stay this long, and this many for each name that they had.
-constexpr Duration kPrivateTagKeptFor = hours(7 * 24);
-constexpr std::int64_t kPrivateTagsKeptMax = 5;
-constexpr std::string_view kPrivateRepository = "nomad-lite.invalid/kept-";
 constexpr const char* kPodmanPull = "/v4.0.0/libpod/images/pull";
 constexpr std::string_view kLoadedWords[] = {"Loaded image ID: ", "Loaded image: "};
 
@@ -76,6 +72,11 @@ bool is_refused_login(const Error& error) {
         "403"
     };
     const std::string said = lower_case(error.message);
+    // The containerd image store says "failed to authorize" for any failure of a token service.
+    constexpr std::string_view kOutages[] = {": 500 ", ": 502 ", ": 503 ", ": 504 ", ": 429 ", "dial tcp"};
+    if (std::ranges::any_of(kOutages, [&](std::string_view words) { return said.contains(words); })) {
+        return false;
+    }
     return error.code == ErrorCode::PermissionDenied ||
            (error.code != ErrorCode::Cancelled &&
             std::ranges::any_of(kWords, [&](std::string_view word) {
@@ -144,10 +145,12 @@ Images::Images(const EngineClient& engine, EnginePolicy policy, std::string reco
     std::istringstream in(io::read_file(record_).value_or(""));
     std::string id;
     std::string name;
+    const Instant now = io::now();
     while (in >> id >> name) {
         ours_[id].insert(name);
-        unused_since_.emplace(id, io::now());
+        unused_since_.emplace(id, now);
     }
+    load_needs();
 }
 
 void Images::save_record() const {
@@ -192,7 +195,9 @@ Result<std::string> Images::acquire(
         there.error().message = with_advice(there.error().message);
         return there;
     }
-    const std::string key = plan.load.empty() ? plan.image : plan.load;
+    // A task must not get an image through the pull of a task with another login.
+    const std::string login = plan.login.empty() ? "" : " " + registry_auth_header(plan.login, plan.image);
+    const std::string key = plan.load.empty() ? plan.image + login : plan.load;
     std::shared_ptr<Pull> pulled;
     bool first = false;
     {
@@ -383,40 +388,6 @@ Result<std::string> Images::pull_as(
     return inspect(progress.image_id.empty() ? plan.image : progress.image_id, stop);
 }
 
-void Images::keep(const std::string& image_id, const std::string& name, const EngineCancel& stop) {
-    const std::string repository =
-        fmt::format("{}{:08x}", kPrivateRepository, crc32c(parse_image(name.substr(0, name.find('@'))).repository));
-    const std::string tag = image_id.substr(image_id.find(':') + 1, 12);
-    {
-        const std::scoped_lock lock(mutex_);
-        const auto [names, is_new] = ours_.try_emplace(image_id, std::set{repository + ":" + tag});
-        if (is_new) {
-            save_record();
-        } else if (!names->second.contains(repository + ":" + tag)) {
-            return;
-        }
-    }
-    const std::string target =
-        fmt::format("/images/{}/tag?repo={}&tag={}", percent_encode(image_id), percent_encode(repository), tag);
-    if (const auto tagged = engine_.call("POST", target, {}, policy_.call_timeout, &stop); !tagged) {
-        io::log_warn("drivers", "cannot keep image {} for restarts: {}", name, tagged.error().message);
-    }
-}
-
-bool Images::is_kept_for_rollback(const std::string& image_id, Instant now) const {
-    const auto repository_of = [this](const std::string& id) {
-        const auto names = ours_.find(id);
-        return names == ours_.end() ? std::string() : parse_image(*names->second.begin()).repository;
-    };
-    const std::string repository = repository_of(image_id);
-    const Instant since = unused_since_.at(image_id);
-    const auto is_newer = [&](const auto& other) {
-        return other.second > since && repository_of(other.first) == repository;
-    };
-    return repository.starts_with(kPrivateRepository) && now - since < kPrivateTagKeptFor &&
-           std::ranges::count_if(unused_since_, is_newer) < kPrivateTagsKeptMax;
-}
-
 void Images::note_use(const std::string& image_id, const std::string& user) {
     const std::scoped_lock lock(mutex_);
     users_[image_id].insert(user);
@@ -452,6 +423,7 @@ void Images::collect(Instant now) {
             }
             // By the names that were pulled: what the node's owner called it otherwise stays.
             gone.insert(ours_.extract(at->first));
+            is_needed_.erase(at->first);
             at = unused_since_.erase(at);
         }
         if (!gone.empty()) {
@@ -465,7 +437,7 @@ void Images::collect(Instant now) {
     }
 }
 
-void Images::remove(const std::string& image_id, const std::string& name) const {
+bool Images::remove(const std::string& image_id, const std::string& name) const {
     const auto describe = [this](const std::string& image) {
         return engine_.call("GET", "/images/" + percent_encode(image) + "/json", {}, policy_.call_timeout);
     };
@@ -476,7 +448,7 @@ void Images::remove(const std::string& image_id, const std::string& name) const 
     if (has_moved) {
         const auto image = describe(image_id);
         if (!image || !list_at(*image, {"RepoTags"}).empty()) {
-            return;
+            return true;
         }
     }
     const auto removed = engine_.call(
@@ -484,7 +456,9 @@ void Images::remove(const std::string& image_id, const std::string& name) const 
     );
     if (!removed && removed.error().code != ErrorCode::NotFound) {
         io::log(io::LogLevel::Debug, "drivers", "cannot remove image {}: {}", name, removed.error().message);
+        return false;
     }
+    return true;
 }
 
 }  // namespace nl::drivers

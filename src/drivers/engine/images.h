@@ -14,6 +14,7 @@
 #include <mutex>
 #include <set>
 #include <string>
+#include <vector>
 
 namespace nl::drivers {
 
@@ -46,6 +47,13 @@ public:
     /// Removes what nobody has used for the delay.
     void collect(Instant now);
 
+    /// Records which of the images with a private tag the cluster's jobs need. Each entry of `needed`
+    /// is an image ID. The others are spare until a task starts with them.
+    void note_needed(const std::vector<std::string>& needed);
+    /// Removes the private tags of spare images, oldest first, while the engine's disk is low. If
+    /// `is_requested`, it also removes those of images that their registry still has.
+    void remove_spare(bool is_requested, const EngineCancel& stop);
+
 private:
     struct Pull {
         bool done{};
@@ -67,7 +75,12 @@ private:
     void tell(const std::shared_ptr<Pull>& pull, const std::string& message);
     void save_record() const;
     bool is_kept_for_rollback(const std::string& image_id, Instant now) const;
-    void remove(const std::string& image_id, const std::string& name) const;
+    void load_needs();
+    void save_needs() const;
+    std::string private_tag_of(const std::string& image_id) const;
+    bool is_spare(const std::string& image_id) const;
+    /// Returns false if the engine still has the image under that name.
+    bool remove(const std::string& image_id, const std::string& name) const;
 
     const EngineClient& engine_;
     EnginePolicy policy_;
@@ -80,6 +93,8 @@ private:
     /// Image ids and the names under which they were pulled here: only those names are removed.
     std::map<std::string, std::set<std::string>> ours_;
     std::map<std::string, Instant> unused_since_;
+    /// Whether a job needs an image with a private tag. It has no entry if the servers have not said.
+    std::map<std::string, bool> is_needed_;
 };
 
 }  // namespace nl::drivers

@@ -115,6 +115,10 @@ Result<Value> EngineInspector::get(const std::string& target) const {
 
 Result<Value> EngineInspector::answer(const Value& query) {
     Value::Map out;
+    if (value_at(query, {"NeededImages"}) != nullptr) {
+        images_.note_needed(text_list_at(query, {"NeededImages"}));
+        images_.remove_spare(flag_at(query, {"CollectImages"}), stop_);
+    }
     // A pull that is reported as done must have its image in the same answer.
     NL_TRY(out["Pulls"], pulls(query));
     NL_TRY(out["Images"], images(query));

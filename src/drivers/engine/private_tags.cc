@@ -1,0 +1,233 @@
+// Implements the private tags of Images: which images get one, and when it goes.
+
+#include "base/bytes.h"
+#include "base/percent_encoding.h"
+#include "base/value_access.h"
+#include "drivers/engine/images.h"
+#include "drivers/usage/disk_level.h"
+#include "io/clock.h"
+#include "io/files.h"
+#include "io/log.h"
+
+#include <algorithm>
+#include <sstream>
+
+namespace nl::drivers {
+namespace {
+
+/// Unused images with a private tag stay this long, and this many for each name that they had.
+constexpr Duration kPrivateTagKeptFor = hours(7 * 24);
+constexpr std::int64_t kPrivateTagsKeptMax = 5;
+constexpr std::string_view kPrivateRepository = "nomad-lite.invalid/kept-";
+constexpr const char* kNeedsFileSuffix = ".needed";
+/// `system gc` waits for these calls.
+constexpr Duration kSpareImageCallTimeout = seconds(5);
+constexpr Duration kRegistriesProbedFor = seconds(10);
+/// Where the system's containerd stores Docker's images, whatever Docker's own directory is.
+constexpr const char* kSystemContainerdRoot = "/var/lib/containerd";
+
+std::string repository_of_reference(const std::string& name) {
+    return parse_image(name.substr(0, name.find('@'))).repository;
+}
+
+std::string private_repository(const std::string& repository) {
+    return fmt::format("{}{:08x}", kPrivateRepository, crc32c(repository));
+}
+
+bool is_on_low_disk(const std::string& directory) {
+    struct statvfs disk{};
+    return ::statvfs(directory.c_str(), &disk) == 0 &&
+           disk_level(space_of(disk), std::nullopt, false) != DiskLevel::Sufficient;
+}
+
+struct ListedImages {
+    /// The repository that each private one stands for, if the user still has a tag in it.
+    StringMap origins{};
+    Map<std::int64_t> created{};
+};
+
+ListedImages read_listed_images(const Value& list) {
+    ListedImages out;
+    if (list.as_list() == nullptr) {
+        return out;
+    }
+    for (const Value& image : *list.as_list()) {
+        out.created[text_at(image, {"Id"})] = int_at(image, {"Created"});
+        for (const std::string& tag : text_list_at(image, {"RepoTags"})) {
+            const std::string repository = repository_of_reference(tag);
+            // Docker lists its default registry's images without these prefixes.
+            for (const char* prefix : {"", "docker.io/", "docker.io/library/"}) {
+                out.origins[private_repository(prefix + repository)] = repository;
+            }
+        }
+    }
+    return out;
+}
+
+struct SpareImage {
+    std::string id;
+    std::string tag;
+    Instant unused_since;
+};
+
+}  // namespace
+
+void Images::keep(const std::string& image_id, const std::string& name, const EngineCancel& stop) {
+    const std::string repository = private_repository(repository_of_reference(name));
+    const std::string tag = image_id.substr(image_id.find(':') + 1, 12);
+    {
+        const std::scoped_lock lock(mutex_);
+        if (const auto need = is_needed_.find(image_id);
+            need != is_needed_.end() && !need->second) {
+            is_needed_.erase(need);
+            save_needs();
+        }
+        const auto [names, is_new] = ours_.try_emplace(image_id, std::set{repository + ":" + tag});
+        if (is_new) {
+            save_record();
+            save_needs();
+        } else if (!names->second.contains(repository + ":" + tag)) {
+            return;
+        }
+    }
+    const std::string target = fmt::format(
+        "/images/{}/tag?repo={}&tag={}", percent_encode(image_id), percent_encode(repository), tag
+    );
+    if (const auto tagged = engine_.call("POST", target, {}, policy_.call_timeout, &stop);
+        !tagged) {
+        io::log_warn(
+            "drivers", "cannot keep image {} for restarts: {}", name, tagged.error().message
+        );
+    }
+}
+
+/// Returns "" if the image has none.
+std::string Images::private_tag_of(const std::string& image_id) const {
+    if (const auto names = ours_.find(image_id); names != ours_.end()) {
+        for (const std::string& name : names->second) {
+            if (name.starts_with(kPrivateRepository)) {
+                return name;
+            }
+        }
+    }
+    return "";
+}
+
+bool Images::is_kept_for_rollback(const std::string& image_id, Instant now) const {
+    const std::string tag = private_tag_of(image_id);
+    if (tag.empty()) {
+        return false;
+    }
+    if (is_needed_.contains(image_id) && is_needed_.at(image_id)) {
+        return true;
+    }
+    const std::string repository = repository_of_reference(tag);
+    const Instant since = unused_since_.at(image_id);
+    const auto is_newer = [&](const auto& other) {
+        return other.second > since && private_tag_of(other.first).starts_with(repository);
+    };
+    return now - since < kPrivateTagKeptFor &&
+           std::ranges::count_if(unused_since_, is_newer) < kPrivateTagsKeptMax;
+}
+
+bool Images::is_spare(const std::string& image_id) const {
+    const auto need = is_needed_.find(image_id);
+    return need != is_needed_.end() && !need->second && unused_since_.contains(image_id);
+}
+
+void Images::load_needs() {
+    std::istringstream in(io::read_file(record_ + kNeedsFileSuffix).value_or(""));
+    std::string id;
+    for (bool is_needed = false; in >> id >> is_needed;) {
+        if (!private_tag_of(id).empty()) {
+            is_needed_[id] = is_needed;
+        }
+    }
+}
+
+void Images::save_needs() const {
+    std::string text;
+    for (const auto& [id, is_needed] : is_needed_) {
+        text += fmt::format("{} {:d}\n", id, is_needed);
+    }
+    if (const auto saved = io::write_file_atomic(record_ + kNeedsFileSuffix, text, 0600); !saved) {
+        io::log_warn("drivers", "cannot save the list of needed images: {}", saved.error().message);
+    }
+}
+
+void Images::note_needed(const std::vector<std::string>& needed) {
+    const std::scoped_lock lock(mutex_);
+    std::map<std::string, bool> needs;
+    for (const auto& [id, names] : ours_) {
+        if (!private_tag_of(id).empty()) {
+            needs[id] = std::ranges::count(needed, id) > 0;
+        }
+    }
+    if (needs != is_needed_) {
+        is_needed_ = std::move(needs);
+        save_needs();
+    }
+}
+
+void Images::remove_spare(bool is_requested, const EngineCancel& stop) {
+    std::vector<SpareImage> spares;
+    {
+        const std::scoped_lock lock(mutex_);
+        for (const auto& [id, since] : unused_since_) {
+            if (is_spare(id)) {
+                spares.push_back({id, private_tag_of(id), since});
+            }
+        }
+    }
+    if (spares.empty() || !policy_.gc_image) {
+        return;
+    }
+    const auto get = [&](const std::string& target) {
+        return engine_.call("GET", target, {}, kSpareImageCallTimeout, &stop).value_or(Value());
+    };
+    const std::string root = text_at(get("/info"), {"DockerRootDir"});
+    const auto is_low = [&] {
+        return is_on_low_disk(root) || is_on_low_disk(kSystemContainerdRoot);
+    };
+    if (!is_requested && !is_low()) {
+        return;
+    }
+    ListedImages listed = read_listed_images(get("/images/json"));
+    // After a restart of the agent, all images have been unused for the same time.
+    std::ranges::sort(spares, {}, [&](const SpareImage& one) {
+        return std::pair(one.unused_since, listed.created[one.id]);
+    });
+    const Instant probes_end = io::now() + kRegistriesProbedFor;
+    // The containerd image store gives a built image a digest too, so only its registry can tell.
+    const auto is_in_registry = [&](const SpareImage& one) {
+        const std::string& origin = listed.origins[repository_of_reference(one.tag)];
+        if (origin.empty() || io::now() > probes_end) {
+            return false;
+        }
+        const std::string reference = origin + "@" + one.id;
+        EngineRequest request{.method = "GET", .target = "/distribution/" + reference + "/json"};
+        const auto login = find_registry_login(reference, policy_.auth_file, policy_.auth_helper);
+        if (login && !login->empty()) {
+            request.headers["X-Registry-Auth"] = registry_auth_header(*login, reference);
+        }
+        const auto response = engine_.send(request, kSpareImageCallTimeout, &stop);
+        return response && response->status == 200;
+    };
+    for (const SpareImage& one : spares) {
+        const bool may_go = is_low() || (is_requested && is_in_registry(one));
+        // The lock keeps a task from starting with the image while it is being removed.
+        const std::scoped_lock lock(mutex_);
+        if (!may_go || !is_spare(one.id) || !remove(one.id, one.tag)) {
+            continue;
+        }
+        is_needed_.erase(one.id);
+        ours_[one.id].erase(one.tag);
+        if (ours_[one.id].empty()) {
+            ours_.erase(one.id);
+            unused_since_.erase(one.id);
+        }
+        save_record();
+    }
+}
+
+}  // namespace nl::drivers
