@@ -62,6 +62,7 @@ struct Draft {
     std::set<const Node*> finite_services{};
     std::vector<NodePath> node_paths{};
     std::vector<std::string> missing_paths{};
+    std::map<std::string, ServiceSettings> settings{};
 
     template <class... Args>
     void note(const Node& node, fmt::format_string<Args...> format, Args&&... args) {

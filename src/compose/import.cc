@@ -166,6 +166,7 @@ std::string describe_builds(const Draft& draft, const std::vector<Step>& steps, 
 void describe_dependencies(const std::vector<Step>& steps, Import& out) {
     for (const Step& step : steps) {
         out.service_names.insert(step.service->name);
+        out.settings[step.service->name].has_replicas = step.replicas > 1;
         if (step.ends) {
             out.finite_services.insert(step.service->name);
         }
@@ -317,6 +318,12 @@ void fill_group(
     group.append(std::move(tasks));
 }
 
+bool sets_replicas(const Node& service) {
+    const Node* deploy = service.find("deploy");
+    return !service.text_at("scale").empty() ||
+           (deploy != nullptr && !deploy->text_at("replicas").empty());
+}
+
 /// Adds one group for each service. `web` is null unless a web service is to be published.
 Result<void> add_separate_groups(
     Draft& draft, const std::vector<Step>& steps, const Deployment* web, HclBody& job
@@ -343,7 +350,10 @@ Result<void> add_separate_groups(
         draft.restarts = one.restarts;
         note_static_ports(draft, step);
         HclBody& group = job.block("group", {name});
-        group.set("count", std::to_string(step.replicas));
+        // Without a count, `deploy` keeps that of `job scale`.
+        if (draft.deployment == nullptr || sets_replicas(*step.service)) {
+            group.set("count", std::to_string(step.replicas));
+        }
         if (step.ends) {
             group.set_text("type", "batch");
         }
@@ -429,6 +439,8 @@ Result<Import> import_project(const Request& request, const World& world) {
     Import out{project.name, "", notes.lines(project.sources), draft.secrets};
     out.node_paths = draft.node_paths;
     out.missing_paths = draft.missing_paths;
+    out.valueless_variables = project.valueless_variables;
+    out.settings = draft.settings;
     out.has_separate_groups = draft.spread;
     describe_dependencies(steps, out);
     const std::string head = request.deploy ? describe_builds(draft, steps, out) : "";

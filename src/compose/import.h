@@ -3,6 +3,7 @@
 // returns text. docs/guides/compose.md describes how each key is converted.
 
 #include "base/error.h"
+#include "base/time.h"
 #include "compose/reading/project.h"
 
 #include <map>
@@ -50,6 +51,21 @@ struct NodePath {
     std::string service{};
 };
 
+/// The facts about a service that its part of the job file does not show.
+struct ServiceSettings {
+    bool has_env_file{};
+    /// The names under `environment` whose values depend on a variable, and the others.
+    std::set<std::string> variable_names{};
+    std::set<std::string> literal_names{};
+    bool has_replicas{};
+    /// True if it asks for a GPU only with `runtime: nvidia`.
+    bool prefers_gpu{};
+    /// Docker calls it unhealthy once its check has failed `retries` times after `start_period`,
+    /// which is zero unless the file sets it.
+    Duration start_period{};
+    std::int64_t retries{};
+};
+
 struct Import {
     /// The job's name.
     std::string name;
@@ -72,6 +88,9 @@ struct Import {
     /// For each service, those that it depends on with `restart: true`.
     std::map<std::string, std::vector<std::string>> restarts_with{};
     bool has_separate_groups{};
+    std::map<std::string, ServiceSettings> settings{};
+    /// The variables that the Compose files use, and that are unset or empty.
+    std::set<std::string> valueless_variables{};
 };
 
 /// Converts a compose project to a job. Errors: NotFound, or InvalidArgument (`file:line: ...`) for

@@ -1,6 +1,8 @@
 #include "release/job_outline.h"
 
+#include "base/strings.h"
 #include "base/value_access.h"
+#include "expr/capture_adapter.h"
 #include "expr/template/template_references.h"
 #include "hcl/syntax/parser.h"
 
@@ -20,6 +22,12 @@ std::optional<std::string> literal_text(const hcl::Expr& expression) {
     return is_literal && value.is_usable() && value.kind() == hcl::Kind::String
                ? std::optional(value.as_string())
                : std::nullopt;
+}
+
+bool is_literal_one(const hcl::Expr& expression) {
+    const hcl::Value& value = expression.value;
+    return expression.kind == hcl::ExprKind::Literal && value.is_usable() &&
+           value.kind() == hcl::Kind::Number && value.as_number().as_int() == 1;
 }
 
 void add_embedded_paths(const hcl::Expr* root, JobFileOutline& out) {
@@ -65,6 +73,20 @@ void add_meta_keys(const hcl::Body& job, JobFileOutline& out) {
     }
 }
 
+void add_counted_groups(const hcl::Body& job, JobFileOutline& out) {
+    for (const hcl::Block& group : job.blocks) {
+        if (group.type != "group" || group.labels.empty() || group.body == nullptr) {
+            continue;
+        }
+        for (const hcl::Attribute& attribute : group.body->attributes) {
+            if (attribute.name == "count" && attribute.value != nullptr &&
+                !is_literal_one(*attribute.value)) {
+                out.counted_groups.insert(group.labels.front());
+            }
+        }
+    }
+}
+
 void add_variable_use(const Value& task, VariableUse& out) {
     for (const Value& file : list_at(task, {"Templates"})) {
         const auto found = expr::template_references(
@@ -102,6 +124,7 @@ JobFileOutline outline_job_file(std::string_view text) {
             out.variables.insert(block.labels.front());
         } else if (block.type == "job" && block.body != nullptr) {
             add_meta_keys(*block.body, out);
+            add_counted_groups(*block.body, out);
         }
     }
     for (std::vector<const hcl::Body*> open{&document}; !open.empty();) {
@@ -113,6 +136,28 @@ JobFileOutline outline_job_file(std::string_view text) {
         for (const hcl::Block& block : body->blocks) {
             if (block.body != nullptr) {
                 open.push_back(block.body.get());
+            }
+        }
+    }
+    return out;
+}
+
+EnvironmentUse environment_of_task(const Value& task) {
+    EnvironmentUse out;
+    if (const Value::Map* literals = value_or_null_at(task, {"Env"}).as_map()) {
+        for (const auto& entry : *literals) {
+            out.literals[entry.first] = text_at(*literals, {entry.first});
+        }
+    }
+    for (const Value& file : list_at(task, {"Templates"})) {
+        const std::string text = flag_at(file, {"Envvars"}) ? text_at(file, {"EmbeddedTmpl"}) : "";
+        StringMap& to =
+            text_at(file, {"DestPath"}) == kOverridesFile ? out.overrides : out.templated;
+        out.gets_added_items |= expr::contains_match(text, R"(\}\}=["']?\{\{)");
+        for (const std::string_view line : strings::split(text, "\n")) {
+            const std::string name = expr::first_capture(line, R"((?:^|\}\})\s*([\w.]+)\s*=)");
+            if (!name.empty()) {
+                to[name] = expr::first_capture(line, R"(^\{\{ with \.(\w+) \}\})");
             }
         }
     }

@@ -9,7 +9,8 @@ namespace {
 
 Result<void> plan_volume(const std::string& job, const AnonymousVolumeFacts& volume, Plan& plan) {
     using State = AnonymousVolumeFacts::State;
-    if (volume.state == State::NoLongerDeclared && volume.has_files.value_or(true)) {
+    const bool is_abandoned = volume.state == State::NoLongerDeclared && !volume.has_replicas;
+    if (is_abandoned && volume.has_files.value_or(true)) {
         return fail(
             ErrorCode::Conflict,
             "neither the service {0} nor its image declares a volume at {1} any more, but the "
@@ -40,6 +41,25 @@ Result<void> plan_volume(const std::string& job, const AnonymousVolumeFacts& vol
             volume.path
         ));
     }
+    return {};
+}
+
+Result<void> plan_resolver(const Facts& facts, Plan& plan) {
+    if (facts.is_resolver_source_used) {
+        return fail(
+            ErrorCode::Conflict,
+            "{} names Docker's resolver 127.0.0.11, which answers only if all services form one "
+            "group: remove that address, or deploy with -spread=false, which restarts the services "
+            "and keeps their volumes",
+            facts.resolver_source
+        );
+    }
+    // An image that is built elsewhere may still contain the file.
+    plan.notes.push_back(fmt::format(
+        "Nothing mounts or builds {}. An image that uses its resolver 127.0.0.11 would need "
+        "-spread=false.",
+        facts.resolver_source
+    ));
     return {};
 }
 
@@ -79,13 +99,8 @@ Result<Plan> plan_release(const Facts& facts) {
         }
         return plan;
     }
-    if (facts.needs_docker_resolver && facts.has_separate_groups) {
-        return fail(
-            ErrorCode::Conflict,
-            "the project's files name Docker's resolver 127.0.0.11, which answers only if all "
-            "services form one group: remove that address, or deploy with -spread=false, which "
-            "restarts the services and keeps their volumes"
-        );
+    if (!facts.resolver_source.empty() && facts.has_separate_groups) {
+        NL_TRY_VOID(plan_resolver(facts, plan));
     }
     for (const AnonymousVolumeFacts& volume : facts.volumes) {
         NL_TRY_VOID(plan_volume(facts.job, volume, plan));

@@ -52,6 +52,8 @@ struct AnonymousVolumeFacts {
     std::optional<bool> has_files{};
     /// Known only for a volume that is no longer declared, if the token can list volumes.
     std::string id{};
+    /// True if the service now has replicas, which cannot share the volume.
+    bool has_replicas{};
 };
 
 struct Facts {
@@ -63,8 +65,11 @@ struct Facts {
     /// True if the job differs from the registered one even with its adjustments.
     bool is_changed{};
     bool has_separate_groups{};
-    /// True if the project names Docker's resolver, and the user has not chosen the groups.
-    bool needs_docker_resolver{};
+    /// The file or service that has started to name Docker's resolver; empty if there is none, or
+    /// the user has chosen the groups.
+    std::string resolver_source{};
+    /// False if that is a file which nothing mounts or builds.
+    bool is_resolver_source_used{};
     /// The node that has the project's data; empty if there is none yet.
     std::string data_node{};
     std::vector<ServiceFacts> services{};

@@ -1,10 +1,10 @@
 // Runs the scenarios in testdata/plans.txt, which have these facts:
 //
-//   project WORD...              changed, separate, resolver, data=NODE
+//   project WORD...              changed, separate, resolver, unused, data=NODE
 //   service NAME WORD...         once, changed, files, port, node=NODE, with=SERVICE, crowded,
 //                                and for the registered job marked, stopped-first
-//   volume PATH WORD...          new, undeclared, image, files, empty
-//   value NAME WORD...           imported=VALUE, set=VALUE, local=VALUE
+//   volume PATH WORD...          new, undeclared, image, files, empty, replicas
+//   value NAME WORD...           imported=VALUE, set=VALUE, local=VALUE, default
 
 #include "release/plan.h"
 #include "release/testing/scenario.h"
@@ -56,6 +56,7 @@ struct Scenario {
         if (words.contains("files") || words.contains("empty")) {
             volume.has_files = words.contains("files");
         }
+        volume.has_replicas = words.contains("replicas");
         facts.volumes.push_back(volume);
     }
 
@@ -65,7 +66,8 @@ struct Scenario {
         if (line.keyword == "project") {
             facts.is_changed = words.contains("changed");
             facts.has_separate_groups = words.contains("separate");
-            facts.needs_docker_resolver = words.contains("resolver");
+            facts.resolver_source = words.contains("resolver") ? "nginx.conf" : "";
+            facts.is_resolver_source_used = !words.contains("unused");
             facts.data_node = words["data"];
         } else if (line.keyword == "service") {
             add_service(name, words);
@@ -76,6 +78,9 @@ struct Scenario {
             imported.items[name] = words.at("imported");
             set[name] = words.at(words.contains("set") ? "set" : "imported");
             local.items[name] = words.at("local");
+            if (words.contains("default")) {
+                local.defaulted.insert(name);
+            }
         }
     }
 

@@ -4,6 +4,7 @@
 #include "base/strings.h"
 #include "compose/env_secrets.h"
 #include "crypto/hash.h"
+#include "expr/capture_adapter.h"
 
 #include <fmt/format.h>
 
@@ -28,6 +29,32 @@ StringMap read_import_record(const StringMap& items) {
             }
         }
     }
+    return out;
+}
+
+std::string write_import_record(const StringMap& record) {
+    std::string text;
+    for (const auto& [name, hash] : record) {
+        text += fmt::format(" {}={}", name, hash);
+    }
+    return text;
+}
+
+/// Returns the names that a service has no value for, and that a stored item could fill.
+std::set<std::string> unfilled_names(const OverrideFacts& facts, const StringMap& stored) {
+    std::set<std::string> out = facts.service.variable_names;
+    for (const auto& [name, value] : facts.next.literals) {
+        if (value.empty()) {
+            out.insert(name);
+        }
+    }
+    if (facts.service.has_env_file) {
+        out.merge(added_items(stored));
+    }
+    // A template cannot spell other items.
+    std::erase_if(out, [](const std::string& name) {
+        return !expr::contains_match(name, R"(\A[A-Za-z_]\w*\z)");
+    });
     return out;
 }
 
@@ -61,6 +88,9 @@ Result<ValuePlan> plan_values(
             continue;
         }
         if (exists && hash_of_value(current->second) != last) {
+            if (local.defaulted.contains(name)) {
+                continue;
+            }
             conflicts.push_back(name);
         }
         if (!last.empty()) {
@@ -81,11 +111,61 @@ Result<ValuePlan> plan_values(
         );
     }
     record[compose::kImportedItems] = "";
-    std::string text;
-    for (const auto& [name, hash] : record) {
-        text += fmt::format(" {}={}", name, hash);
+    out.after[compose::kImportedItems] = write_import_record(record);
+    return out;
+}
+
+std::set<std::string> added_items(const StringMap& stored) {
+    const StringMap record = read_import_record(stored);
+    std::set<std::string> out;
+    for (const auto& [name, value] : stored) {
+        if (!record.contains(name)) {
+            out.insert(name);
+        }
     }
-    out.after[compose::kImportedItems] = text;
+    return out;
+}
+
+std::string import_record_without(const std::string& record, const std::set<std::string>& names) {
+    StringMap entries = read_import_record({{compose::kImportedItems, record}});
+    const auto erased =
+        std::erase_if(entries, [&](const auto& entry) { return names.contains(entry.first); });
+    return erased > 0 ? write_import_record(entries) : record;
+}
+
+StringMap plan_overrides(
+    const OverrideFacts& facts, const StringMap& stored, const std::set<std::string>& declared
+) {
+    const StringMap record = read_import_record(stored);
+    const auto was_changed = [&](const std::string& item) {
+        const auto imported = record.find(item);
+        return stored.contains(item) && imported != record.end() && !imported->second.empty() &&
+               imported->second != hash_of_value(stored.at(item));
+    };
+    // An entry stays after `var unset`, because removing it would only restart the service again.
+    StringMap out = facts.running.overrides;
+    for (const auto& [name, item] : facts.running.templated) {
+        if (was_changed(item)) {
+            out[name] = item;
+        }
+    }
+    // Releases before the record imported values too, so an item may be a leftover of theirs.
+    const bool knows_added_items = !record.empty() || facts.running.templated.empty();
+    const bool passes_added_items = facts.next.gets_added_items && !record.empty();
+    for (const std::string& name : unfilled_names(facts, stored)) {
+        const bool was_added = knows_added_items && stored.contains(name) && !record.contains(name);
+        // A declared item has the value of another service.
+        if (!declared.contains(name) && (was_changed(name) || (was_added && !passes_added_items))) {
+            out.try_emplace(name, name);
+        }
+    }
+    const compose::ServiceSettings& service = facts.service;
+    std::erase_if(out, [&](const auto& entry) {
+        const std::string& name = entry.first;
+        const bool accepts = service.variable_names.contains(name) ||
+                             (service.has_env_file && !service.literal_names.contains(name));
+        return !accepts || facts.next.templated.contains(name);
+    });
     return out;
 }
 

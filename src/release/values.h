@@ -4,6 +4,8 @@
 
 #include "base/error.h"
 #include "base/value.h"
+#include "compose/import.h"
+#include "release/job_outline.h"
 
 #include <set>
 #include <string>
@@ -16,6 +18,8 @@ struct LocalValues {
     /// All items of the project, also those without a local value. Only their own services get
     /// them.
     std::set<std::string> declared{};
+    /// The names whose variable is unset or empty, so that a local value is only a default.
+    std::set<std::string> defaulted{};
 };
 
 struct ValuePlan {
@@ -33,6 +37,26 @@ struct ValuePlan {
 /// the checkout gave an item different new values.
 Result<ValuePlan> plan_values(
     const std::string& job, const StringMap& stored, const LocalValues& local, bool is_new_job
+);
+
+/// Returns the items that `deploy` has not imported. They reach every service with an `env_file`.
+std::set<std::string> added_items(const StringMap& stored);
+
+/// Returns the item compose::kImportedItems without `names`, which makes them added items.
+std::string import_record_without(const std::string& record, const std::set<std::string>& names);
+
+struct OverrideFacts {
+    compose::ServiceSettings service{};
+    /// The service's environment in the registered job, and in the job file.
+    EnvironmentUse running{};
+    EnvironmentUse next{};
+};
+
+/// Returns the values from `var set` that the job file would not pass to a service, because the
+/// checkout has them empty or not at all, as the item for each name. `declared` is as in
+/// LocalValues.
+StringMap plan_overrides(
+    const OverrideFacts& facts, const StringMap& stored, const std::set<std::string>& declared
 );
 
 }  // namespace nl::release

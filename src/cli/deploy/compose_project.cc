@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/strings.h"
 #include "cli/deploy/deploy_output.h"
+#include "cli/deploy/docker_resolver.h"
 #include "cli/deploy/edited_job_file.h"
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/project_files.h"
@@ -17,7 +18,6 @@
 #include "model/anonymous_volumes.h"
 #include "release/generated_files.h"
 #include "release/job_outline.h"
-#include "wire/value_json.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -245,21 +245,6 @@ Result<release::InputFacts> gather_input_facts(
     return out;
 }
 
-/// Configurations such as nginx's name its address, which the private network does not serve.
-bool names_docker_resolver(std::string_view text) {
-    return expr::contains_match(text, R"((?m)^[^#\n]*\b127\.0\.0\.11\b)");
-}
-
-bool has_docker_resolver(Doc job) {
-    return std::ranges::any_of(tasks_of_job(job), [](Doc task) {
-        return names_docker_resolver(wire::write_json(task["Env"].value())) ||
-               names_docker_resolver(wire::write_json(task["Config"].value())) ||
-               std::ranges::any_of(task["Templates"].list(), [](Doc file) {
-                   return names_docker_resolver(file["EmbeddedTmpl"].text());
-               });
-    });
-}
-
 /// `options` are those of the existing job file, unless the file is new.
 release::LayoutFacts gather_layout_facts(
     const Context& context,
@@ -280,10 +265,9 @@ release::LayoutFacts gather_layout_facts(
             registered["TaskGroups"].at(0)["Networks"].at(0)["Mode"].text() == "bridge";
     }
     if (release::prefers_separate_groups(out)) {
-        out.project_names_resolver = names_docker_resolver(
-            detect::source_text(source_tree_of(directory), "conf|cfg|template|ya?ml|env|sh")
-        );
-        out.job_names_resolver = out.project_names_resolver && has_docker_resolver(registered);
+        out.project_names_resolver = !files_naming_resolver(directory).empty();
+        out.job_names_resolver =
+            out.project_names_resolver && !task_naming_resolver(registered).empty();
     }
     return out;
 }
@@ -347,6 +331,14 @@ void record_conversion(
 }
 
 }  // namespace
+
+std::string service_of_task(const ComposeProject* project, const std::string& task) {
+    if (project == nullptr || project->result.service_names.contains(task)) {
+        return task;
+    }
+    const std::string service = expr::first_capture(task, "^(.*)-[0-9]+$");
+    return project->result.service_names.contains(service) ? service : task;
+}
 
 std::string text_of_compose_files(
     const std::string& directory, const detect::DeployOptions& options

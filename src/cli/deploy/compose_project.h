@@ -45,6 +45,10 @@ struct ComposeProject {
     bool lacks_docker_resolver{};
 };
 
+/// In one group, the replicas of a service are the tasks SERVICE-1, SERVICE-2 and so on. `project`
+/// may be null.
+std::string service_of_task(const ComposeProject* project, const std::string& task);
+
 /// Returns the value for DeployOptions::compose_checksum, and the texts that it covers.
 std::string checksum_of_compose_files(
     const std::string& directory, const detect::DeployOptions& options

@@ -3,6 +3,8 @@
 #include "base/strings.h"
 #include "cli/deploy/address.h"
 #include "cli/deploy/databases.h"
+#include "cli/deploy/engine_query.h"
+#include "cli/deploy/inventory.h"
 #include "cli/deploy/job_adjustments.h"
 #include "cli/deploy/job_images.h"
 #include "cli/deploy/preview.h"
@@ -14,6 +16,7 @@
 #include "cli/deploy/rollout.h"
 #include "cli/deploy/run_once.h"
 #include "cli/deploy/secrets.h"
+#include "cli/deploy/service_additions.h"
 #include "cli/deploy/takeover.h"
 #include "cli/deploy/version_submitter.h"
 #include "cli/deploy/volume_files.h"
@@ -80,6 +83,7 @@ struct PlannedVersion {
     /// Includes the plan's adjustments.
     Value job{};
     release::Plan plan{};
+    std::vector<std::string> warnings{};
 };
 
 /// Checks the job's identity, gathers its inputs, plans the version and applies the plan. Only the
@@ -129,10 +133,22 @@ private:
         NL_TRY(const VersionInputs inputs, gather_inputs(draft));
         NL_TRY(PlannedVersion version, plan_version(inputs));
         const auto released = apply(std::move(version), inputs, submitter);
+        if (submitter.is_registered() && !inputs.pins.empty()) {
+            update_needed_images();
+        }
         const bool lacks_front_page = !released && submitter.is_registered() &&
                                       released.error().code == ErrorCode::Unimplemented;
         return lacks_front_page && is_health_assumed() ? submit_with_port_check(inputs, submitter)
                                                        : released;
+    }
+
+    /// Lets the nodes free the images of older versions when their disks are low.
+    void update_needed_images() {
+        if (const auto sent = ask_engines(api_, id_, {{"UpdateNeededImages", true}}); !sent) {
+            context_.ui().warn(
+                "Older images stay until the next deployment: " + sent.error().message
+            );
+        }
     }
 
     /// Keeps or undoes the imported values, and returns the exit code.
@@ -321,9 +337,58 @@ private:
             source_.warn_of_unmounted_volumes(job);
         }
         NL_TRY(job, as_deployed(std::move(job)));
-        NL_TRY(release::Plan plan, plan_project(job));
+        NL_TRY(const std::optional<StringMap> stored, or_empty_if_rejected(stored_values()));
+        NL_TRY(const release::ValuePlan values, plan_import(job, stored.value_or(StringMap())));
+        NL_TRY(std::vector<std::string> warnings, add_to_services(job, values.before));
+        NL_TRY(release::Plan plan, plan_project(job, values));
         job = with_adjustments(std::move(job), plan.adjustments);
-        return PlannedVersion{std::move(job), std::move(plan)};
+        const release::LossFacts losses{
+            .is_compose = project() != nullptr && source_.generated() != nullptr,
+            .running = take_inventory(before_, project(), stored),
+            .next =
+                take_inventory(job, project(), stored ? std::optional(values.after) : std::nullopt),
+            .has_files =
+                [this](const release::MountedData& data) {
+                    return data.is_created ? for_display(volume_has_files(api_, id_, data.source))
+                                           : std::nullopt;
+                }
+        };
+        std::ranges::move(release::name_losses(losses), std::back_inserter(warnings));
+        return PlannedVersion{std::move(job), std::move(plan), std::move(warnings)};
+    }
+
+    /// Returns nothing for other jobs than Compose projects, whose variable `deploy` does not
+    /// manage.
+    Result<std::optional<StringMap>> stored_values() {
+        if (project() == nullptr) {
+            return std::nullopt;
+        }
+        NL_TRY(StringMap items, read_job_secrets(api_, id_));
+        return std::optional(std::move(items));
+    }
+
+    Result<release::ValuePlan> plan_import(Doc job, const StringMap& stored) const {
+        NL_TRY(
+            const LocalValues local,
+            project() != nullptr ? or_empty_if_rejected(local_values(job)) : LocalValues()
+        );
+        if (local.items.empty()) {
+            return release::ValuePlan{.before = stored, .after = stored};
+        }
+        return release::plan_values(id_, stored, local, before_.is_null());
+    }
+
+    Result<std::vector<std::string>> add_to_services(Value& job, const StringMap& stored) {
+        if (project() == nullptr) {
+            if (source_.has_generation_record()) {
+                keep_service_additions(job, before_);
+            }
+            return std::vector<std::string>();
+        }
+        std::vector<std::string> notes = add_overrides(job, *project(), before_, stored);
+        NL_TRY(std::vector<std::string> gpus, add_free_gpus(api_, job, *project(), before_));
+        std::ranges::move(gpus, std::back_inserter(notes));
+        return notes;
     }
 
     Result<Value> job_with_images(const VersionInputs& inputs) {
@@ -331,24 +396,19 @@ private:
         label_with_commit(job, inputs.images, inputs.commit, before_);
         pin_images(job, inputs.pins);
         if (source_.has_generation_record()) {
-            NL_TRY_VOID(keep_scaled_counts(api_, job, before_));
+            NL_TRY(taken_over_counts_, keep_scaled_counts(api_, job, before_));
         }
         return job;
     }
 
-    Result<release::Plan> plan_project(Value job) {
+    Result<release::Plan> plan_project(Value job, const release::ValuePlan& values) {
         if (project() == nullptr || Doc(job)["Type"].text_or("service") != "service") {
             return release::Plan();
         }
-        NL_TRY(const LocalValues local, or_empty_if_rejected(local_values(job)));
-        if (!local.items.empty()) {
-            NL_TRY(const StringMap stored, or_empty_if_rejected(read_job_secrets(api_, id_)));
-            NL_TRY(const auto values, release::plan_values(id_, stored, local, before_.is_null()));
-            mark_changed_values(job, {values}, before_);
-        } else {
-            mark_changed_values(job, {}, before_);
-        }
-        const ReleaseCandidate candidate{*project(), job, before_, source_.generated() == nullptr};
+        mark_changed_values(job, {values}, before_);
+        const ReleaseCandidate candidate{
+            *project(), job, before_, source_.generated() == nullptr, directory_
+        };
         NL_TRY(const auto facts, gather_release_facts(api_, candidate, context_.env().now()));
         NL_TRY(release::Plan plan, release::plan_release(facts));
         if (plan.is_new_version) {
@@ -370,6 +430,10 @@ private:
         for (const std::string& note : version.plan.notes) {
             print_progress(context_, note);
         }
+        for (const std::string& warning : version.warnings) {
+            context_.ui().warn(warning);
+        }
+        NL_TRY_VOID(record_taken_over_counts(api_, id_, taken_over_counts_));
         NL_TRY_VOID(store_secrets_if_allowed(version.job));
         mark_changed_values(version.job, values_, before_);
         NL_TRY_VOID(prepare(version.job));
@@ -467,6 +531,7 @@ private:
     const std::string directory_;
     ProjectJobFile source_;
     ValueImport values_;
+    std::set<std::string> taken_over_counts_;
     /// The job's name in the file, and the registered ID. They differ for a preview.
     std::string name_;
     std::string id_;

@@ -103,7 +103,9 @@ Result<void> check_edited_job_file(
     const std::set<std::string> wanted_hashes = hashes_of(wanted);
     std::vector<std::string> lines;
     for (const JobSetting& one : edited) {
-        if (base.contains(one.hash) && !wanted_hashes.contains(one.hash)) {
+        // Earlier releases wrote the default count.
+        if (base.contains(one.hash) && !wanted_hashes.contains(one.hash) &&
+            !expr::contains_match(one.line, R"(^count\s*=\s*1\s*$)")) {
             lines.push_back(fmt::format("  {}: - {}", one.owner, one.line));
         }
     }

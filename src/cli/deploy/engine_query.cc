@@ -21,25 +21,33 @@ const Value::Map& driver_map_option(Doc task, const char* name) {
     return (option.list().empty() ? option : option.at(0)).map();
 }
 
+std::vector<ConfiguredMount> configured_mounts_of_task(Doc task) {
+    std::vector<ConfiguredMount> out;
+    for (const Doc bind : task["Config"]["volumes"].list()) {
+        const std::string text = bind.text();
+        const auto parts = strings::split(text, ":");
+        if (text.starts_with('/')) {
+            out.push_back(
+                {std::string(parts.front()),
+                 parts.size() < 3 || std::ranges::count(strings::split(parts[2], ","), "ro") == 0,
+                 std::string(parts.size() > 1 ? parts[1] : parts[0])}
+            );
+        }
+    }
+    for (const Doc mount : task["Config"]["mount"].list()) {
+        if (!mount["source"].text().empty()) {
+            out.push_back(
+                {mount["source"].text(), !mount["readonly"].flag(), mount["target"].text()}
+            );
+        }
+    }
+    return out;
+}
+
 std::vector<ConfiguredMount> configured_mounts(Doc job) {
     std::vector<ConfiguredMount> out;
     for (const Doc task : tasks_of_job(job)) {
-        for (const Doc bind : task["Config"]["volumes"].list()) {
-            const std::string text = bind.text();
-            const auto parts = strings::split(text, ":");
-            if (text.starts_with('/')) {
-                out.push_back(
-                    {std::string(parts.front()),
-                     parts.size() < 3 ||
-                         std::ranges::count(strings::split(parts[2], ","), "ro") == 0}
-                );
-            }
-        }
-        for (const Doc mount : task["Config"]["mount"].list()) {
-            if (!mount["source"].text().empty()) {
-                out.push_back({mount["source"].text(), !mount["readonly"].flag()});
-            }
-        }
+        std::ranges::move(configured_mounts_of_task(task), std::back_inserter(out));
     }
     return out;
 }

@@ -20,9 +20,11 @@ struct ConfiguredMount {
     /// A path on the node, or the name of a Docker volume.
     std::string source;
     bool is_writable{};
+    std::string target{};
 };
 /// Returns what the job's containers mount, apart from host volumes and the task's own files.
 std::vector<ConfiguredMount> configured_mounts(Doc job);
+std::vector<ConfiguredMount> configured_mounts_of_task(Doc task);
 /// Returns true if any of the tasks has a mount at `path`.
 bool mounts_path(const std::vector<Doc>& tasks, const std::string& path);
 

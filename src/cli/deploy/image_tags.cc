@@ -209,7 +209,9 @@ Result<ImagePins> resolve_images(
     if (names.empty()) {
         return out;
     }
-    NL_TRY(const Value answers, ask_engines(api, id, {{"Images", names}}));
+    NL_TRY(
+        const Value answers, ask_engines(api, id, {{"Images", names}, {"UpdateNeededImages", true}})
+    );
     const ImageResolver resolver(context, api, id, answers);
     for (const auto& [name, is_forced] : must_pull) {
         NL_TRY(const auto image, resolver.resolve(name, is_forced, registered));

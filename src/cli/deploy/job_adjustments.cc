@@ -1,7 +1,10 @@
 #include "cli/deploy/job_adjustments.h"
 
 #include "cli/deploy/engine_query.h"
+#include "cli/deploy/provenance.h"
 #include "model/deploy_marks.h"
+#include "release/job_outline.h"
+#include "release/losses.h"
 
 #include <algorithm>
 
@@ -14,6 +17,7 @@ constexpr std::int64_t kDefaultReservationMB = 300;
 /// all others cannot.
 constexpr std::int64_t kOtherNodesWeight = -100;
 constexpr const char* kPreferredNodeAttribute = "${node.unique.name}";
+constexpr const char* kCountTakenOver = "the job file now sets this count";
 
 void drop_reservation(Value& task) {
     const Doc memory = Doc(task)["Resources"]["MemoryMB"];
@@ -25,6 +29,24 @@ void drop_reservation(Value& task) {
         member_object(task, "Config")["memory_hard_limit"] = limit;
     }
     member_object(task, "Resources")["MemoryMB"] = kSmallestReservationMB;
+}
+
+/// The count may also come from an earlier version of the file.
+Result<bool> has_scaled_count(Api& api, Doc job, Doc group) {
+    if (group["Count"].integer() <= 1) {
+        return false;
+    }
+    NL_TRY(const Value status, api.find_if_allowed({"job", job["ID"].text(), "scale"}));
+    // The newest event comes first.
+    for (const Doc event : Doc(status)["TaskGroups"][group["Name"].text()]["Events"].list()) {
+        if (event["Message"].text() == kCountTakenOver) {
+            break;
+        }
+        if (event["Count"].integer() == group["Count"].integer()) {
+            return true;
+        }
+    }
+    return false;
 }
 
 }  // namespace
@@ -96,23 +118,45 @@ Value with_adjustments(Value job, const release::Adjustments& adjustments) {
     return job;
 }
 
-Result<void> keep_scaled_counts(Api& api, Value& job, Doc registered) {
+Result<std::set<std::string>> keep_scaled_counts(Api& api, Value& job, Doc registered) {
+    std::set<std::string> taken_over;
     for (Value* group : member_objects(job, "TaskGroups")) {
         const std::string name = Doc(*group)["Name"].text();
-        const std::int64_t count = find_by_name(registered["TaskGroups"], name)["Count"].integer();
-        const Doc limits = Doc(*group)["Scaling"];
-        const bool is_allowed = limits.is_null() || (limits["Min"].integer() <= count &&
-                                                     count <= limits["Max"].integer());
-        if (!Doc(*group)["Count"].is_null() || count <= 1 || !is_allowed) {
+        const Doc running = find_by_name(registered["TaskGroups"], name);
+        const std::int64_t count = running["Count"].integer();
+        NL_TRY(const bool was_scaled, has_scaled_count(api, registered, running));
+        if (const Doc given = Doc(*group)["Count"]; !given.is_null()) {
+            if (was_scaled && given.integer() == count) {
+                taken_over.insert(name);
+            }
             continue;
         }
-        // The count may also come from an earlier version of the file.
-        NL_TRY(const Value status, api.find_if_allowed({"job", registered["ID"].text(), "scale"}));
-        if (std::ranges::any_of(Doc(status)["TaskGroups"][name]["Events"].list(), [&](Doc event) {
-                return event["Count"].integer() == count;
-            })) {
+        NL_TRY(
+            const std::string source,
+            was_scaled ? registered_source(api, registered) : std::string()
+        );
+        const Doc limits = Doc(*group)["Scaling"];
+        const release::CountFacts facts{
+            .running = count,
+            .was_scaled = was_scaled,
+            .had_count = release::outline_job_file(source).counted_groups.contains(name),
+            .is_within_limits = limits.is_null() || (limits["Min"].integer() <= count &&
+                                                     count <= limits["Max"].integer())
+        };
+        if (release::keeps_count(facts)) {
             (*group->as_map())["Count"] = count;
         }
+    }
+    return taken_over;
+}
+
+Result<void> record_taken_over_counts(
+    Api& api, const std::string& job, const std::set<std::string>& groups
+) {
+    for (const std::string& group : groups) {
+        const Value event =
+            Value::Map{{"Target", Value::Map{{"Group", group}}}, {"Message", kCountTakenOver}};
+        NL_TRY_VOID(or_empty_if_rejected(api.put({"job", job, "scale"}, {}, event)));
     }
     return {};
 }

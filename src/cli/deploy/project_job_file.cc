@@ -168,7 +168,7 @@ Result<release::ImageVolumes> ProjectJobFile::gather_image_volumes(Doc job, cons
         if (!paths) {
             continue;
         }
-        const std::string service = service_of_task(task["Name"].text());
+        const std::string service = service_of_task(project(), task["Name"].text());
         volumes.declared[service] = *paths;
         for (const std::string& path : *paths) {
             if (!mounts_path({task}, path)) {
@@ -177,12 +177,6 @@ Result<release::ImageVolumes> ProjectJobFile::gather_image_volumes(Doc job, cons
         }
     }
     return volumes;
-}
-
-/// The replicas of a service are the tasks SERVICE-1, SERVICE-2 and so on.
-std::string ProjectJobFile::service_of_task(const std::string& task) const {
-    const bool is_replica = project() != nullptr && !project()->result.service_names.contains(task);
-    return is_replica ? task.substr(0, task.rfind('-')) : task;
 }
 
 Result<void> ProjectJobFile::adopt_built_image(const std::string& image) {
@@ -236,7 +230,11 @@ Result<LocalValues> ProjectJobFile::local_values(const std::string& name, Doc jo
             return failure("the file {} of the secret {} does not exist", secret.file, secret.item);
         }
     }
-    return LocalValues{std::move(items), std::move(declared)};
+    return LocalValues{
+        std::move(items),
+        std::move(declared),
+        project() != nullptr ? project()->result.valueless_variables : std::set<std::string>()
+    };
 }
 
 /// Compose's ports listen on every address, so a local proxy would lose the service.

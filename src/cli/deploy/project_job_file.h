@@ -62,7 +62,6 @@ public:
 
 private:
     Result<release::ImageVolumes> gather_image_volumes(Doc job, const ImagePins& pins) const;
-    std::string service_of_task(const std::string& task) const;
     void warn_of_fixed_ports(Doc job) const;
 
     Context& context_;

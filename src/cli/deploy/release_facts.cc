@@ -1,5 +1,6 @@
 #include "cli/deploy/release_facts.h"
 
+#include "cli/deploy/docker_resolver.h"
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/job_adjustments.h"
 #include "cli/deploy/provenance.h"
@@ -147,29 +148,6 @@ std::vector<release::AnonymousVolumeFacts> anonymous_volumes_of(Doc job) {
     return out;
 }
 
-/// Returns nothing if the volume's node does not answer.
-Result<std::optional<bool>> volume_has_files(
-    Api& api, const std::string& job, const std::string& volume
-) {
-    NL_TRY(
-        const Value answers,
-        ask_engines(
-            api,
-            job,
-            {{"Volumes", Value::List(1, Value(volume))},
-             {"Files", Value::Map{{volume, Value::List()}}}}
-        )
-    );
-    for (const Doc node : Doc(answers)["Nodes"].list()) {
-        if (const Doc entries = node["Files"][volume]["Entries"]; !entries.is_null()) {
-            // The volume's own directory is an entry.
-            return std::optional(entries.integer() > 1);
-        }
-    }
-    const bool is_deleted = !answers.is_null() && Doc(answers)["HostVolumes"].list().empty();
-    return is_deleted ? std::optional(false) : std::nullopt;
-}
-
 std::string pinned_image(Doc task) {
     const Value labels = driver_map_option(task, "labels");
     return Doc(labels)[drivers::kImageIdLabel].text_or(task["Config"]["image"].text());
@@ -192,6 +170,8 @@ Result<std::vector<release::AnonymousVolumeFacts>> describe_anonymous_volumes(
         } else if (!task.is_null() && !mounts_path({task}, old.path) &&
                    std::ranges::count(out, old.name, &Volume::name) == 0) {
             old.state = Volume::State::NoLongerDeclared;
+            const auto& settings = candidate.project.result.settings;
+            old.has_replicas = settings.contains(old.task) && settings.at(old.task).has_replicas;
             NL_TRY(old.has_files, volume_has_files(api, candidate.job["ID"].text(), old.name));
             NL_TRY(const Value all, api.find_if_allowed({"volumes"}, {{"type", "host"}}));
             old.id = find_by_name(all, old.name)["ID"].text();
@@ -261,7 +241,68 @@ Result<std::set<std::string>> find_crowded_steps(Api& api, const Value& job, Doc
     return out;
 }
 
+void describe_resolver(const ReleaseCandidate& candidate, release::Facts& out) {
+    for (const std::string& file : files_naming_resolver(candidate.directory)) {
+        out.resolver_source = file;
+        if (uses_project_file(candidate.directory, candidate.project, candidate.job, file)) {
+            out.is_resolver_source_used = true;
+            return;
+        }
+    }
+    if (const std::string task = task_naming_resolver(candidate.job); !task.empty()) {
+        out.resolver_source = "the Compose file's service " + task;
+        out.is_resolver_source_used = true;
+    }
+}
+
 }  // namespace
+
+Result<std::optional<bool>> volume_has_files(
+    Api& api, const std::string& job, const std::string& volume
+) {
+    NL_TRY(
+        const Value answers,
+        ask_engines(
+            api,
+            job,
+            {{"Volumes", Value::List(1, Value(volume))},
+             {"Files", Value::Map{{volume, Value::List()}}}}
+        )
+    );
+    for (const Doc node : Doc(answers)["Nodes"].list()) {
+        if (const Doc entries = node["Files"][volume]["Entries"]; !entries.is_null()) {
+            // The volume's own directory is an entry.
+            return std::optional(entries.integer() > 1);
+        }
+    }
+    const bool is_deleted = !answers.is_null() && Doc(answers)["HostVolumes"].list().empty();
+    return is_deleted ? std::optional(false) : std::nullopt;
+}
+
+Result<bool> devices_fit(Api& api, const Value& job) {
+    const auto has_device = [](Doc group) {
+        return std::ranges::any_of(group["Tasks"].list(), [](Doc task) {
+            return !task["Resources"]["Devices"].list().empty();
+        });
+    };
+    Value::List groups = unordered_groups(job, false);
+    std::ranges::copy_if(unordered_groups(job, true), std::back_inserter(groups), has_device);
+    for (Value& group : groups) {
+        // A dry run places only the first batch of an update.
+        if (!Doc(group)["Update"].is_null()) {
+            Value::Map& update = member_object(group, "Update");
+            update["MaxParallel"] = std::max<std::int64_t>(Doc(group)["Count"].integer(), 1);
+            update["Canary"] = std::int64_t{0};
+            update["AutoPromote"] = false;
+        }
+    }
+    Value trial = job;
+    (*trial.as_map())["TaskGroups"] = groups;
+    NL_TRY(const Value plan, dry_run(api, trial));
+    return !plan.is_null() && std::ranges::none_of(groups, [&](Doc group) {
+        return has_device(group) && !Doc(plan)["FailedTGAllocs"][group["Name"].text()].is_null();
+    });
+}
 
 Result<StringMap> nodes_of_groups(Api& api, const std::string& job) {
     NL_TRY(const Value allocs, api.get_newest_first({"job", job, "allocations"}));
@@ -284,7 +325,9 @@ Result<release::Facts> gather_release_facts(
     if (candidate.is_edited) {
         out.registered.stops_first.clear();
     } else {
-        out.needs_docker_resolver = candidate.project.lacks_docker_resolver;
+        if (candidate.project.lacks_docker_resolver) {
+            describe_resolver(candidate, out);
+        }
         NL_TRY(out.volumes, describe_anonymous_volumes(api, candidate));
     }
     Value plan;

@@ -17,6 +17,7 @@ struct ReleaseCandidate {
     Doc registered;
     /// If true, the user has chosen the job's canaries and volumes.
     bool is_edited{};
+    std::string directory{};
 };
 
 Result<release::Facts> gather_release_facts(
@@ -25,6 +26,15 @@ Result<release::Facts> gather_release_facts(
 /// Asks the scheduler whether the job fits with these adjustments.
 Result<release::RoomFacts> gather_room_facts(
     Api& api, const ReleaseCandidate& candidate, const release::Adjustments& adjustments
+);
+
+/// Asks the scheduler whether all groups that reserve a device fit, once their old instances have
+/// stopped.
+Result<bool> devices_fit(Api& api, const Value& job);
+
+/// For a volume that a job has created. Returns nothing if its node does not answer.
+Result<std::optional<bool>> volume_has_files(
+    Api& api, const std::string& job, const std::string& volume
 );
 
 /// Returns the name of the node of each group's newest allocation.

@@ -3,6 +3,7 @@
 #include "cli/hcl_input.h"
 #include "cli/output/page_link.h"
 #include "cli/text_file.h"
+#include "cli/var/compose_items.h"
 #include "cli/var/var.h"
 #include "cli/var/var_follow.h"
 #include "io/program_lookup.h"
@@ -161,7 +162,9 @@ Result<Value::Map> read_arguments(const Context& context, const std::vector<std:
     }
     for (const auto& [name, value] : items) {
         if (value.as_string() == nullptr) {
-            return fail(ErrorCode::InvalidArgument, "the value of item \"{}\" must be a string", name);
+            return fail(
+                ErrorCode::InvalidArgument, "the value of item \"{}\" must be a string", name
+            );
         }
     }
     out.insert_or_assign("Items", with_texts(Value(std::move(items))));
@@ -211,7 +214,8 @@ Result<int> run_put(Context& context) {
 
     const std::string path = Doc(body.contains("Path") ? body.at("Path") : Value()).text();
     if (path.empty()) {
-        return context.usage_error("Unable to determine the variable's path: pass it as an argument");
+        return context.usage_error("Unable to determine the variable's path: pass it as an argument"
+        );
     }
     if (Doc(body.at("Items")).map().empty()) {
         return failure("A variable needs at least one item, written key=value");
@@ -229,7 +233,9 @@ Result<int> run_put(Context& context) {
     if (!check.empty()) {
         const auto parsed = parse_integer(check);
         if (!parsed || *parsed < 0) {
-            return failure("Invalid -check-index value \"{}\": must be a non-negative integer", check);
+            return failure(
+                "Invalid -check-index value \"{}\": must be a non-negative integer", check
+            );
         }
         index = static_cast<std::uint64_t>(*parsed);
     }
@@ -339,7 +345,8 @@ Result<int> change_items(
         }
     }
     return failure(
-        "Variable \"{}\" was not changed: it is locked, or {} attempts conflicted with other writers. Try again later.",
+        "Variable \"{}\" was not changed: it is locked, or {} attempts conflicted with other "
+        "writers. Try again later.",
         path,
         kMergeTries
     );
@@ -371,6 +378,13 @@ Result<int> run_var_set(Context& context, Api& api) {
     return change_items(context, api, [&](Value::Map& items) -> Result<void> {
         for (const auto& [key, value] : wanted) {
             items.insert_or_assign(key, value);
+        }
+        NL_TRY(
+            const std::string note,
+            adopt_unread_items(api, trimmed_path(context.argument(0)), wanted, items)
+        );
+        if (!note.empty()) {
+            context.ui().warn(note);
         }
         return {};
     });
@@ -528,8 +542,10 @@ void add_var_put_commands(Registry& registry) {
         .usage("[options] <path> [<key>=<value>]...")
         .arguments(1, kManyArguments, "at least one argument: <path>")
         .help(
-            "Writes a variable from the given items, or from a specification in a file (@file) or on standard\n"
-            "input (-). A value can also be @file or -. Without -force, an existing variable is overwritten\n"
+            "Writes a variable from the given items, or from a specification in a file (@file) or "
+            "on standard\n"
+            "input (-). A value can also be @file or -. Without -force, an existing variable is "
+            "overwritten\n"
             "only if its modify index matches the one that you give."
         )
         .example("var put app/db user=u password=@secret.txt")
@@ -537,9 +553,15 @@ void add_var_put_commands(Registry& registry) {
         .bool_flag("detach", kDetachFromVariable)
         .bool_flag("force", "Overwrite an existing variable, replacing all its items.")
         .bool_flag("verbose", "Print more details.")
-        .text_flag("check-index", "Write only if the modify index matches this value; 0 requires that the variable is new.")
         .text_flag(
-            "in", "The specification's format, hcl or json. By default, it is detected from the first character."
+            "check-index",
+            "Write only if the modify index matches this value; 0 requires that the variable is "
+            "new."
+        )
+        .text_flag(
+            "in",
+            "The specification's format, hcl or json. By default, it is detected from the first "
+            "character."
         )
         .text_flag("out", "The output format: go-template, hcl, json, none or table.")
         .text_flag("template", "A Go template, with -out go-template.")

@@ -48,6 +48,7 @@ void pairs_to_map(Node* list, char sign) {
             item.place
         );
         member.kind = at == std::string::npos ? Node::Kind::Null : Node::Kind::Text;
+        member.uses_variable = item.uses_variable;
         if (Node* same = members.add_or_find(member)) {
             *same = std::move(member);
         }

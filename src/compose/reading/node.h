@@ -30,6 +30,8 @@ struct Node {
     std::string text;
     /// The children of a list or map, in file order.
     std::vector<Node> items;
+    /// True if a variable decides the text, even one that is not set.
+    bool uses_variable{};
 
     /// Returns the map member called `key`, or null.
     const Node* find(std::string_view key) const;

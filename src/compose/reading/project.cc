@@ -150,6 +150,7 @@ private:
             if (one.kind != Node::Kind::Null) {
                 continue;
             }
+            one.uses_variable = true;
             if (const auto value = variables(one.name)) {
                 one.kind = Node::Kind::Text;
                 one.text = *value;
@@ -168,7 +169,11 @@ private:
         if (node.text.find('$') != std::string::npos) {
             bool has_value = false;
             const auto recorded = [&](std::string_view name) {
+                node.uses_variable = true;
                 auto value = record(name, variables(name));
+                if (value.value_or("").empty()) {
+                    project_.valueless_variables.emplace(name);
+                }
                 has_value = has_value || !value.value_or("").empty();
                 return value;
             };

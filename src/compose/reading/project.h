@@ -35,6 +35,8 @@ struct Project {
     /// An index of the project's services. It points into `root`, so a project may be moved but not
     /// copied.
     ServiceIndex services;
+    /// The variables that the files use, and that are unset or empty.
+    std::set<std::string> valueless_variables{};
 };
 
 /// Loads and merges the project's files. Errors: NotFound or InvalidArgument, with file and line.

@@ -1,5 +1,6 @@
 #include "compose/services/resources.h"
 
+#include "compose/services/gpus.h"
 #include "compose/value_parsers.h"
 
 #include <algorithm>
@@ -39,7 +40,7 @@ public:
         HclBody resources;
         add_memory(resources);
         add_cpu(resources);
-        add_cards(resources);
+        add_gpu_request(draft_, service_, resources);
         if (!resources.empty()) {
             task_.block("resources").append(std::move(resources));
         }
@@ -96,45 +97,6 @@ private:
                 shares
             );
         }
-    }
-
-    void add_cards(HclBody& resources) {
-        const Node* devices =
-            either(deployed(service_, "reservations", "devices"), service_.find("gpus"));
-        if (devices == nullptr) {
-            return;
-        }
-        const Node* first = devices->items.empty() ? devices : &devices->items.front();
-        const std::string count = first->kind == Node::Kind::Map ? first->text_at("count") : "all";
-        const Node* ids = first->find("device_ids");
-        const std::int64_t number = ids != nullptr ? static_cast<std::int64_t>(ids->items.size())
-                                                   : read_number(count).value_or(1);
-        if (ids == nullptr && (count == "all" || count.empty())) {
-            draft_.note(
-                *devices,
-                "{} gets one GPU: set count in its device block to request more",
-                service_.name
-            );
-        }
-        for (const char* key : {"device_ids", "driver", "capabilities"}) {
-            const Node* node = first->find(key);
-            const bool is_usual = node == nullptr || (node->text.empty() && node->items.empty()) ||
-                                  node->text == "nvidia" ||
-                                  std::ranges::any_of(node->items, [&](const Node& one) {
-                                      return one.text == "gpu";
-                                  });
-            if (!is_usual) {
-                draft_.note(
-                    *node,
-                    "{}: {} is ignored, so any NVIDIA GPU may be used; add a constraint to the "
-                    "device block to select one",
-                    service_.name,
-                    key
-                );
-            }
-        }
-        HclBody& device = resources.block("device", {"nvidia/gpu"});
-        device.set("count", fmt::format("{}", std::max<std::int64_t>(number, 1)));
     }
 
     void add_limits() {

@@ -5,6 +5,7 @@
 #include "compose/reading/env_file.h"
 #include "compose/services/addresses.h"
 #include "compose/services/build.h"
+#include "compose/services/gpus.h"
 #include "compose/services/mounts.h"
 #include "compose/services/ports.h"
 #include "compose/services/resources.h"
@@ -103,6 +104,15 @@ Pairs hosts_of(const Node& service) {
         );
     }
     return out;
+}
+
+bool is_restart_policy(const std::string& text) {
+    constexpr std::string_view kWithLimit = "on-failure:";
+    constexpr std::array<std::string_view, 6> kPolicies{
+        "", "no", "false", "always", "unless-stopped", "on-failure"
+    };
+    return text.starts_with(kWithLimit) ? read_number(text.substr(kWithLimit.size())).has_value()
+                                        : std::ranges::count(kPolicies, text) > 0;
 }
 
 class Service {
@@ -479,9 +489,12 @@ private:
     }
 
     Result<void> add_environment(HclBody& task) {
+        ServiceSettings& settings = draft_.settings[service_.name];
+        settings.has_env_file = service_.find("env_file") != nullptr;
         Variables own;
         const Node* environment = service_.find("environment");
         for (const Node& one : environment == nullptr ? std::vector<Node>{} : environment->items) {
+            (one.uses_variable ? settings.variable_names : settings.literal_names).insert(one.name);
             if (one.kind != Node::Kind::Null) {
                 own.put(one.name, one.text);
             }
@@ -491,6 +504,7 @@ private:
         for (const auto& [name, value] : own.pairs()) {
             all.put(name, value);
         }
+        read_gpu_environment(draft_, service_, all.find("NVIDIA_VISIBLE_DEVICES"));
         NL_TRY(const Pairs pairs, move_env_to_variable(draft_, service_, all.pairs(), task));
         if (pairs.empty()) {
             return {};
@@ -602,6 +616,11 @@ private:
             const Duration time = std::max(time_of(*check, key, seconds(30)), seconds(1));
             to.set_text(key, duration_text(time));
         }
+        constexpr std::int64_t kDefaultRetries = 3;
+        const std::int64_t retries = read_number(check->text_at("retries")).value_or(0);
+        ServiceSettings& settings = draft_.settings[service_.name];
+        settings.start_period = read_duration(check->text_at("start_period")).value_or(Duration{});
+        settings.retries = retries > 0 ? retries : kDefaultRetries;
         return {};
     }
 
@@ -624,6 +643,19 @@ private:
         const Node* written =
             policy == nullptr ? service_.find("restart") : policy->find("condition");
         const std::string how = written == nullptr ? "" : written->text;
+        const bool is_condition = how == "any" || how == "none";
+        if (!is_restart_policy(how) && (policy == nullptr || !is_condition)) {
+            draft_.note(
+                *written,
+                "{}: Docker would reject the restart policy \"{}\"{}; use {}",
+                service_.name,
+                how,
+                step_.restarts ? "" : ", and here the service restarts only if it fails",
+                policy == nullptr ? "no, always, unless-stopped or on-failure"
+                                  : "none, any or on-failure"
+            );
+            return;
+        }
         if (how == "no" || how == "false" || how == "none") {
             draft_.note(
                 *written,

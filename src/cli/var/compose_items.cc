@@ -1,0 +1,53 @@
+#include "cli/var/compose_items.h"
+
+#include "compose/env_secrets.h"
+#include "release/values.h"
+
+#include <fmt/ranges.h>
+
+namespace nl::cli {
+
+Result<std::string> adopt_unread_items(
+    Api& api, const std::string& path, const Value::Map& wanted, Value::Map& items
+) {
+    constexpr std::string_view kJobs = "nomad/jobs/";
+    const auto record = items.find(compose::kImportedItems);
+    if (record == items.end() || !path.starts_with(kJobs)) {
+        return "";
+    }
+    NL_TRY(const Value job, api.find_if_allowed({"job", path.substr(kJobs.size())}));
+    if (job.is_null()) {
+        return "";
+    }
+    std::set<std::string> unread;
+    const std::set<std::string> read = release::variable_use_of_job(job).items;
+    for (const auto& [name, value] : wanted) {
+        if (!read.contains(name) && name != compose::kImportedItems) {
+            unread.insert(name);
+        }
+    }
+    record->second = release::import_record_without(Doc(record->second).text(), unread);
+    bool is_passed_on = false;
+    std::set<std::string> waiting;
+    for (const Doc group : Doc(job)["TaskGroups"].list()) {
+        for (const Value& task : group["Tasks"].list()) {
+            const release::EnvironmentUse use = release::environment_of_task(task);
+            is_passed_on = is_passed_on || use.gets_added_items;
+            for (const std::string& name : unread) {
+                if (!use.gets_added_items && use.literals.contains(name) &&
+                    use.literals.at(name).empty()) {
+                    waiting.insert(name);
+                }
+            }
+        }
+    }
+    const std::set<std::string>& names = is_passed_on ? waiting : unread;
+    return names.empty()
+               ? ""
+               : fmt::format(
+                     "To pass {} to the services that expect it, deploy the project again.",
+                     fmt::join(names, ", ")
+                 );
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,16 @@
+#pragma once
+// Lets `var set` supply a value that a Compose project's checkout has left empty or has dropped.
+
+#include "cli/context.h"
+
+#include <string>
+
+namespace nl::cli {
+
+/// Takes the `wanted` items that the job does not read out of the record of imported values in
+/// `items`, so that they count as added. Returns a note if one needs a deployment to take effect.
+Result<std::string> adopt_unread_items(
+    Api& api, const std::string& path, const Value::Map& wanted, Value::Map& items
+);
+
+}  // namespace nl::cli
