@@ -1,8 +1,10 @@
 #include "cli/deploy/version_submitter.h"
 
 #include "cli/deploy/address.h"
+#include "cli/follow/observe.h"
 #include "cli/job/job_changed.h"
 #include "cli/requests/wait.h"
+#include "outcome/deployment_judge.h"
 
 #include <algorithm>
 #include <set>
@@ -11,52 +13,18 @@ namespace nl::cli {
 
 namespace {
 
-/// Returns a service that has exited with an error and waits for its restart, or "".
-Result<std::string> find_crashed_service(Api& api, const std::string& job) {
-    NL_TRY(const Value allocs, api.get({"job", job, "allocations"}));
-    for (const Doc alloc : Doc(allocs).list()) {
-        if (alloc["DesiredStatus"].text() != "run" ||
-            !alloc["DeploymentStatus"]["Healthy"].flag()) {
-            continue;
-        }
-        for (const auto& [task, state] : alloc["TaskStates"].map()) {
-            std::int64_t code = 0;
-            for (const Doc event : Doc(state)["Events"].list()) {
-                code = event["Type"].text() == "Terminated" ? event["ExitCode"].integer() : code;
-            }
-            if (code != 0 && Doc(state)["State"].text() == "pending") {
-                return task;
-            }
-        }
-    }
-    return "";
-}
-
-/// A deployment judges each group once, and a later step or service can still break it.
 Result<void> wait_for_crashed_services(const Context& context, Api& api, const std::string& job) {
-    constexpr Duration kRecoversWithin = minutes(1);
-    constexpr Duration kStaysUpFor = seconds(7);
-    NL_TRY(const std::string first, find_crashed_service(api, job));
-    if (first.empty()) {
-        return {};
-    }
-    print_progress(
-        context, fmt::format("{} has crashed since then. Waiting for it to recover.", first)
-    );
-    Duration last_down;
-    for (Wait wait(
-             context.env(), nullptr, {.timeout = kRecoversWithin, .interval = milliseconds(250)}
-         );
-         wait.next_round();) {
-        NL_TRY(const std::string down, find_crashed_service(api, job));
-        last_down = down.empty() ? last_down : wait.elapsed();
-        if (wait.elapsed() - last_down >= kStaysUpFor) {
-            return {};
+    outcome::RecoveryJudge judge(job);
+    outcome::Outcome result;
+    for (Wait wait(context.env(), nullptr, {.subject = "the recovery"});
+         result.is_waiting() && wait.next_round();) {
+        NL_TRY(const Value allocs, api.get({"job", job, "allocations"}));
+        result = judge.judge(observe_allocations(allocs), wait.elapsed());
+        for (const outcome::Note& note : result.notes) {
+            print_progress(context, note.text);
         }
     }
-    return failure(
-        "the new version stays, but {} keeps crashing. More: nomad-lite explain {}", first, job
-    );
+    return result.has_failed() ? failure("{}", result.reason) : Result<void>();
 }
 
 }  // namespace

@@ -1,29 +1,10 @@
 #include "cli/follow/failure.h"
 
-#include <algorithm>
-#include <array>
+#include "cli/follow/observe.h"
+#include "outcome/task_failures.h"
 
 namespace nl::cli {
 namespace {
-
-constexpr std::array<std::string_view, 5> kFailures{
-    "Driver Failure",
-    "Setup Failure",
-    "Failed Validation",
-    "Failed Artifact Download",
-    "Task hook failed"
-};
-
-/// Returns true if the event marks a task failure. A signal or nonzero exit code is not a failure
-/// if the task was being stopped.
-bool fails_task(Doc event, bool stopped_before) {
-    const std::string type = event["Type"].text();
-    if (event["FailsTask"].flag() || std::ranges::find(kFailures, type) != kFailures.end()) {
-        return true;
-    }
-    return type == "Terminated" && !stopped_before &&
-           (event["ExitCode"].integer() != 0 || event["Signal"].integer() != 0);
-}
 
 void keep_earlier(std::optional<TaskFailure>& first, std::optional<TaskFailure> other) {
     if (other && (!first || other->time < first->time)) {
@@ -79,27 +60,12 @@ std::string event_text(Doc event) {
 }
 
 std::optional<TaskFailure> first_failure(Doc allocation) {
-    std::optional<TaskFailure> first;
-    for (const auto& [task, state] : allocation["TaskStates"].map()) {
-        bool stopped = false;
-        for (const Value& item : Doc(state)["Events"].list()) {
-            const Doc event(item);
-            if (fails_task(event, stopped)) {
-                keep_earlier(
-                    first,
-                    TaskFailure{
-                        .allocation = allocation["ID"].text(),
-                        .task = task,
-                        .text = fmt::format("{}: {}", event["Type"].text(), event_text(event)),
-                        .time = read_time(event["Time"])
-                    }
-                );
-                break;
-            }
-            stopped = stopped || event["Type"].text() == "Killing";
-        }
+    const outcome::Allocation observed = observe_allocation(allocation);
+    const auto first = outcome::first_failure(observed);
+    if (!first) {
+        return std::nullopt;
     }
-    return first;
+    return TaskFailure{observed.id, first->task->name, first->text(), first->event->time};
 }
 
 std::optional<TaskFailure> first_failure(const Value::List& allocations) {

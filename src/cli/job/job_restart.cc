@@ -1,10 +1,11 @@
 // job restart: all allocations of a job, batch by batch, in place or by way of new ones.
 
 #include "cli/context.h"
-#include "cli/job/restart_crashes.h"
+#include "cli/follow/observe.h"
 #include "cli/output/tables.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/wait.h"
+#include "outcome/task_failures.h"
 
 #include <algorithm>
 #include <set>
@@ -153,7 +154,8 @@ public:
         const Doc first(*chosen.front());
         if (job_of(first)["Type"].text() == "service" &&
             job_group(job_of(first), first["TaskGroup"].text())["Update"]["Canary"].integer() > 0) {
-            context_.ui().warn("Each allocation stops before it starts again. -rolling avoids that.");
+            context_.ui().warn("Each allocation stops before it starts again. -rolling avoids that."
+            );
         }
         if (plan_.percent) {
             plan_.batch_size = (chosen.size() * plan_.batch_size + 99) / 100;
@@ -419,7 +421,10 @@ private:
         std::vector<Problem> out;
         for (const Doc alloc : watched) {
             const auto now = api_.get({"allocation", alloc["ID"].text()});
-            const std::string why = now ? crash_since_restart(alloc, *now) : now.error().message;
+            const std::string why = now ? outcome::crash_since_restart(
+                                              observe_allocation(alloc), observe_allocation(*now)
+                                          )
+                                        : now.error().message;
             if (!why.empty()) {
                 out.push_back(
                     {fmt::format(
@@ -517,7 +522,9 @@ private:
     std::optional<Problem> await_replacement(Doc alloc, std::uint64_t index) {
         const std::string old = alloc["ID"].text();
         std::string current = old;
-        const WaitOptions options{.subject = "this replacement", .timeout = kRestartTimeout, .interval = kPoll};
+        const WaitOptions options{
+            .subject = "this replacement", .timeout = kRestartTimeout, .interval = kPoll
+        };
         Duration next_sign = kStillWaitingEvery;
         for (Wait wait(context_.env(), &api_, options); wait.next_round();) {
             const auto now_it = wait.watch({"allocation", current});
@@ -625,9 +632,17 @@ private:
 /// Has the servers replace the allocations (server/updates/restarts.h), and waits for the result.
 Result<int> restart_rolling(Context& context, Api& api, const std::string& job) {
     for (const char* flag :
-         {"all-tasks", "batch-size", "batch-wait", "group", "task", "no-shutdown-delay", "reschedule"}) {
+         {"all-tasks",
+          "batch-size",
+          "batch-wait",
+          "group",
+          "task",
+          "no-shutdown-delay",
+          "reschedule"}) {
         if (context.flags().given(flag)) {
-            return context.usage_error(fmt::format("The -rolling option cannot be used with -{}", flag));
+            return context.usage_error(
+                fmt::format("The -rolling option cannot be used with -{}", flag)
+            );
         }
     }
     NL_TRY_OR(Value restart, api.put({"job", job, "restart"}), "Error restarting job \"{}\"", job);
@@ -635,7 +650,11 @@ Result<int> restart_rolling(Context& context, Api& api, const std::string& job) 
         "Replacing {}. The restart continues if you interrupt this command.",
         plural(Doc(restart)["Total"].integer(), "allocation")
     );
-    Wait wait(context.env(), &api, {.subject = "the restart", .timeout = kRestartTimeout, .interval = kPoll});
+    Wait wait(
+        context.env(),
+        &api,
+        {.subject = "the restart", .timeout = kRestartTimeout, .interval = kPoll}
+    );
     while (Doc(restart)["Status"].text() == "pending") {
         if (!wait.next_round()) {
             return failure("The restart of job \"{}\" has not finished yet", job);
@@ -715,14 +734,17 @@ void add_job_restart_commands(Registry& registry) {
         .example("job restart -batch-size=20% -batch-wait=30s -on-error=fail web")
         .example("job restart -reschedule -group api -yes web")
         .bool_flag(
-            "all-tasks",
-            "Restart all tasks in lifecycle order, including those that have finished."
+            "all-tasks", "Restart all tasks in lifecycle order, including those that have finished."
         )
         .text_flag("batch-size", "The number or percentage (20%) of allocations per batch.", "1")
         .text_flag("batch-wait", "The time to wait between batches, or \"ask\" to prompt.", "0s")
         .list_flag("group", "Restart only this group.")
         .list_flag("task", "Restart only this task.")
-        .text_flag("on-error", "The action after an error: \"ask\" prompts, and \"fail\" stops immediately.", "ask")
+        .text_flag(
+            "on-error",
+            "The action after an error: \"ask\" prompts, and \"fail\" stops immediately.",
+            "ask"
+        )
         .bool_flag("no-shutdown-delay", "Do not wait for shutdown_delay.")
         .bool_flag("reschedule", "Stop allocations and have the scheduler replace them.")
         .bool_flag("rolling", "Replace the allocations without taking the service down.")

@@ -47,8 +47,8 @@ struct ScenarioLine {
 
 /// `Scenario` has add(ScenarioLine), run(), which returns the result, and the text `said`.
 template <class Scenario>
-void run_scenarios(const std::string& file_name) {
-    std::ifstream file(source_dir() + "/src/release/testdata/" + file_name);
+void run_scenarios(const std::string& file_name, const std::string& module = "release") {
+    std::ifstream file(source_dir() + "/src/" + module + "/testdata/" + file_name);
     ASSERT_TRUE(file.is_open());
     Scenario scenario;
     std::string name;

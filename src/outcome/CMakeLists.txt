@@ -1,0 +1,1 @@
+nl_module(outcome pure BRIEF_OPTIMISING DEPS base)

@@ -1,0 +1,90 @@
+#include "outcome/task_failures.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace nl::outcome {
+namespace {
+
+bool is_error_exit(const Event& event) {
+    return event.kind == Event::Kind::Terminated && (event.exit_code != 0 || event.signal != 0);
+}
+
+}  // namespace
+
+std::optional<TaskFailure> first_failure(const Allocation& alloc) {
+    std::optional<TaskFailure> first;
+    for (const Task& task : alloc.tasks) {
+        bool is_killed = false;
+        for (const Event& event : task.events) {
+            if (event.fails_task || (is_error_exit(event) && !is_killed)) {
+                if (!first || event.time < first->event->time) {
+                    first = TaskFailure{&task, &event};
+                }
+                break;
+            }
+            is_killed = is_killed || event.kind == Event::Kind::Killing;
+        }
+    }
+    return first;
+}
+
+WallTime last_event_time(const Allocation& alloc, const std::string& task) {
+    const auto found = std::ranges::find(alloc.tasks, task, &Task::name);
+    return found == alloc.tasks.end() || found->events.empty()
+               ? WallTime{}
+               : std::ranges::max_element(found->events, {}, &Event::time)->time;
+}
+
+std::string crash_since_restart(const Allocation& before, const Allocation& now) {
+    for (const Task& task : now.tasks) {
+        const WallTime known_until = last_event_time(before, task.name);
+        bool was_signaled = false;
+        bool has_started = false;
+        std::int64_t exit_code = 0;
+        for (const Event& event : task.events) {
+            if (event.kind == Event::Kind::RestartSignaled && event.time > known_until) {
+                was_signaled = true;
+                has_started = false;
+                exit_code = 0;
+            } else if (event.kind == Event::Kind::Started) {
+                has_started = was_signaled;
+            } else if (event.kind == Event::Kind::Terminated && has_started) {
+                exit_code = event.exit_code;
+            }
+        }
+        if (exit_code != 0) {
+            return fmt::format(
+                "task \"{}\" started, but then exited with {}", task.name, exit_code
+            );
+        }
+    }
+    return "";
+}
+
+bool is_between_crashes(const Task& task) {
+    const auto last = std::ranges::find(
+        task.events.rbegin(), task.events.rend(), Event::Kind::Terminated, &Event::kind
+    );
+    return task.state == Task::State::Pending && last != task.events.rend() && last->exit_code != 0;
+}
+
+bool ran_out_of_memory(const Task& task) {
+    return std::ranges::any_of(task.events, &Event::is_out_of_memory);
+}
+
+bool exited_early(const Task& task) {
+    const std::vector<Event>& events = task.events;
+    for (std::size_t i = 2; i < events.size(); ++i) {
+        const bool is_clean_exit =
+            events[i - 1].kind == Event::Kind::Terminated && !is_error_exit(events[i - 1]);
+        if (events[i - 2].kind == Event::Kind::Started && is_clean_exit &&
+            events[i].kind == Event::Kind::Restarting) {
+            return true;
+        }
+    }
+    return false;
+}
+
+}  // namespace nl::outcome

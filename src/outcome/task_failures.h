@@ -1,0 +1,32 @@
+#pragma once
+// Derives failures from a task's events. No other code of the judges interprets an exit.
+
+#include "outcome/observations.h"
+
+namespace nl::outcome {
+
+struct TaskFailure {
+    /// Both point into the allocation.
+    const Task* task{};
+    const Event* event{};
+
+    std::string text() const { return event->type + ": " + event->text; }
+};
+
+/// Returns the earliest failed start or error exit, apart from the exits of tasks that are killed.
+std::optional<TaskFailure> first_failure(const Allocation& alloc);
+
+/// Compares an allocation from before its restart with the same one now. Describes a task that has
+/// started again and then exited with an error, or returns "".
+std::string crash_since_restart(const Allocation& before, const Allocation& now);
+
+/// Returns the time of the last event of that task, so that only times of one node are compared.
+WallTime last_event_time(const Allocation& alloc, const std::string& task);
+
+/// Returns true if the task has exited with an error, and waits for its restart.
+bool is_between_crashes(const Task& task);
+bool ran_out_of_memory(const Task& task);
+/// Returns true if the task exited successfully although it was expected to keep running.
+bool exited_early(const Task& task);
+
+}  // namespace nl::outcome
