@@ -25,7 +25,10 @@ std::shared_ptr<const model::Job> deployed_database_job(
 }
 
 const model::Task* task_in_group(
-    const model::TaskGroup& group, const BackupVolume& volume, const std::string& named
+    const model::TaskGroup& group,
+    const BackupVolume& volume,
+    const std::string& named,
+    bool accepts_sidecar = false
 ) {
     for (const auto& [label, request] : group.volumes) {
         const bool is_instance = request.per_alloc && volume.name.starts_with(request.source + "[");
@@ -36,7 +39,9 @@ const model::Task* task_in_group(
         for (const model::Task& task : group.tasks) {
             const bool mounts =
                 std::ranges::count(task.volume_mounts, label, &model::VolumeMount::volume) > 0;
-            if (named.empty() ? mounts && !task.lifecycle : task.name == named) {
+            const bool keeps_running =
+                !task.lifecycle || (accepts_sidecar && task.lifecycle->sidecar);
+            if (named.empty() ? mounts && keeps_running : task.name == named) {
                 return &task;
             }
         }
@@ -100,11 +105,14 @@ std::optional<TaskInJob> task_of_volume(
             return TaskInJob{one.alloc.job(), one.alloc.group(), *task};
         }
     }
-    for (const state::JobRow& row : snapshot.jobs(volume.namespace_)) {
-        for (const model::TaskGroup& group : row.job->task_groups) {
-            const model::Task* task = task_in_group(group, volume, named);
-            if (task != nullptr && row.job->parent_id.empty() && !is_backup_job(*row.job)) {
-                return TaskInJob{*row.job, group, *task};
+    // A database is a sidecar if a migration in its group has to wait for it.
+    for (const bool accepts_sidecar : {false, true}) {
+        for (const state::JobRow& row : snapshot.jobs(volume.namespace_)) {
+            for (const model::TaskGroup& group : row.job->task_groups) {
+                const model::Task* task = task_in_group(group, volume, named, accepts_sidecar);
+                if (task != nullptr && row.job->parent_id.empty() && !is_backup_job(*row.job)) {
+                    return TaskInJob{*row.job, group, *task};
+                }
             }
         }
     }

@@ -100,7 +100,7 @@ obstacle=
 // The copy must not act as the original, so it has no network, archiving or subscriptions. The
 // job's settings come first, so that these override them. If they name a file that the helper
 // lacks, or end the server before it reads the data, the data directory's own configuration may
-// still do.
+// still do. Only PGOPTIONS outranks the settings of a database or a role.
 constexpr std::string_view kScratchServerPrelude = R"sh(
 obstacle="the helper task cannot write to /tmp"
 owner=$(stat -c %u:%g "$data")
@@ -130,6 +130,8 @@ single= if_supported=
 has_configuration() { server -C port > /dev/null 2> "$log"; }
 has_configuration || settings=
 ! server -C transaction_timeout > /dev/null 2>&1 || if_supported='-c transaction_timeout=0'
+export PGOPTIONS="$PGOPTIONS -c statement_timeout=0 -c lock_timeout=0 $if_supported \
+  -c idle_in_transaction_session_timeout=0 -c default_transaction_read_only=off"
 first_fatal() {
   grep -E '(FATAL|PANIC): |terminated by signal' "$log" | grep -v 'the database system is' | head -n 1
 }
