@@ -149,7 +149,10 @@ Result<void> Agent::begin() {
         replication_->start();
     }
     if (server_) {
-        backup_upkeep_ = std::make_shared<BackupUpkeepLoop>(*pump_);
+        NL_TRY(const auto images, image_settings({}, c.client ? &*c.client : nullptr));
+        backup_upkeep_ = std::make_shared<BackupUpkeepLoop>(
+            *pump_, StringMap(images.volumes.begin(), images.volumes.end())
+        );
     }
     NL_TRY_VOID(start_managed_tls());
     return write_addresses();

@@ -47,19 +47,24 @@ public:
         /// PostgreSQL may remove the archive's next segment, and a base backup would be wasted.
         bool is_protected{};
         bool is_fenced{};
+        api::StoreObservation store;
     };
 
-    WalUploader(const std::string& volume, model::BackupPermit permit)
-        : volume_(volume), permit_(std::move(permit)), thread_([this] { run(); }) {}
+    WalUploader(const std::string& volume, model::BackupPermit permit, api::StoreIdentity store)
+        : volume_(volume),
+          permit_(std::move(permit)),
+          identity_(std::move(store)),
+          thread_([this] { run(); }) {}
     ~WalUploader() { finish(); }
     WalUploader(const WalUploader&) = delete;
     WalUploader& operator=(const WalUploader&) = delete;
 
     /// Call it with each permit that a server has just given.
-    void configure(const model::BackupPermit& permit) {
+    void configure(const model::BackupPermit& permit, const api::StoreIdentity& store) {
         const std::scoped_lock lock(mutex_);
         contact_time_ = io::now();
         permit_ = permit;
+        identity_ = store;
     }
 
     /// Starts a round at once, the first time that it is called.
@@ -87,7 +92,17 @@ public:
     }
 
 private:
-    Result<WalArchiver::Progress> upload(const model::BackupPermit& permit, bool has_servers) {
+    Result<WalArchiver::Progress> upload(
+        const model::BackupPermit& permit, const api::StoreIdentity& identity, bool has_servers
+    ) {
+        const auto before = std::exchange(
+            seen_, agent::observe_store(permit.store_path, identity, agent::StoreUse::BackUp)
+        );
+        if (seen_.mark != before.mark || !before.wrong_path.empty()) {
+            // Another store may now be at the same path.
+            archiver_.reset();
+        }
+        NL_TRY_VOID(agent::require_own_store(seen_, identity));
         if (!archiver_ || std::exchange(repository_, permit.repository) != permit.repository) {
             archiver_.emplace(volume_, permit.series, true);
             repository_ = permit.repository;
@@ -107,6 +122,7 @@ private:
                 static_cast<void>(answer_cluster_probe(**objects, permit.probe_name));
             }
         }
+        NL_TRY_VOID(store.upload_spool(volume_, permit.series));
         return archiver_->catch_up(store, io::wall_now());
     }
 
@@ -114,15 +130,17 @@ private:
         std::unique_lock lock(mutex_);
         for (bool is_last = false; !is_last;) {
             const model::BackupPermit permit = permit_;
+            const api::StoreIdentity identity = identity_;
             is_last = deadline_.has_value();
             const bool had_slot = has_slot_;
             const bool has_servers = io::now() < contact_time_ + kServerContactAgeMax;
             lock.unlock();
-            const auto round = upload(permit, has_servers);
+            const auto round = upload(permit, identity, has_servers);
             is_standby_ = round && round->is_standby;
             lock.lock();
             state_.result = round ? Result<void>() : std::unexpected(round.error());
             state_.is_fenced = is_fenced_;
+            state_.store = seen_;
             state_.progress = round.value_or(state_.progress);
             state_.uploads += round && round->has_uploaded ? 1U : 0U;
             state_.is_protected = state_.is_protected || (round && had_slot);
@@ -144,6 +162,7 @@ private:
     std::string volume_;
     std::string repository_;
     std::optional<WalArchiver> archiver_;
+    api::StoreObservation seen_;
     bool is_fenced_{false};
     bool is_standby_{false};
     Instant store_check_time_{io::now() - kWalUploadInterval};
@@ -151,6 +170,7 @@ private:
     mutable std::mutex mutex_;
     std::condition_variable wake_;
     model::BackupPermit permit_;
+    api::StoreIdentity identity_;
     State state_;
     bool has_slot_{false};
     Instant contact_time_{io::now()};
@@ -176,7 +196,7 @@ public:
     ArchiveTask(BackupSession& session, const std::string& volume)
         : session_(session),
           volume_(volume),
-          uploader_(volume, session.permit),
+          uploader_(volume, session.permit, session.facts.store),
           auditor_(session) {}
 
     Result<void> run() {
@@ -194,7 +214,7 @@ public:
             if (permit->writers.empty()) {
                 break;
             }
-            uploader_.configure(*permit);
+            uploader_.configure(*permit, session_.facts.store);
             const WalUploader::State state = uploader_.state();
             maintain_slot(state);
             release_standby_slot(state.progress.is_standby);
@@ -204,6 +224,7 @@ public:
         uploader_.finish();
         const WalUploader::State state = uploader_.state();
         session_.report.archive = state.progress.archive;
+        session_.report_facts.store = state.store;
         const bool is_missing = !state.result && state.result.error().code == ErrorCode::NotFound;
         session_.report.error = state.result || is_missing ? "" : state.result.error().message;
         if (!session_.permit.archives && !session_.permit.command_alloc.empty()) {
@@ -254,8 +275,10 @@ private:
     }
 
     void audit(const WalUploader::State& state) {
-        const auto found = auditor_.poll(session_.permit.streams ? state.progress.archive.id : "");
-        if (!found) {
+        // What another directory lacks says nothing about the store.
+        const bool audits = session_.permit.streams && state.store.wrong_path.empty();
+        const auto found = auditor_.poll(audits ? state.progress.archive.id : "");
+        if (!found || !session_.check_store(agent::StoreUse::Read)) {
             return;
         }
         model::BackupReport& sent = session_.report;
@@ -303,6 +326,7 @@ private:
         }
         sent.error = error;
         sent.archive = archive;
+        session_.report_facts.store = state.store;
         reported_uploads_ = state.uploads;
         if (io::now() >= report_due_ && session_.send_report({})) {
             report_due_ = io::now() + kArchiverIdleReportInterval;

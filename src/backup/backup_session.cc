@@ -3,9 +3,11 @@
 #include "base/strings.h"
 #include "io/files.h"
 #include "wire/json.h"
+#include "wire/value_json.h"
 
 #include <algorithm>
 #include <atomic>
+#include <charconv>
 #include <chrono>
 #include <csignal>
 #include <thread>
@@ -35,6 +37,37 @@ std::string backup_command_name(std::string_view which, const std::string& task)
 }
 
 }  // namespace
+
+CommandEnd decode_command_end(const std::string& name, std::string_view line) {
+    using enum CommandEnd::Kind;
+    constexpr std::string_view kExitPrefix = "exit code ";
+    constexpr int kKilledExitCode = 128 + SIGKILL;
+    const auto error = [&](ErrorCode code, std::string_view reason) {
+        return fail(code, "{} failed: {}", name, reason);
+    };
+    if (line == "ok") {
+        return {};
+    }
+    if (line.starts_with(model::kBackupTimeoutPrefix)) {
+        const std::string limit(line.substr(model::kBackupTimeoutPrefix.size()));
+        return {Failed, error(ErrorCode::Aborted, "timed out after " + limit)};
+    }
+    if (!line.starts_with(kExitPrefix)) {
+        return {
+            Prevented, error(ErrorCode::Unavailable, line.empty() ? "it was interrupted" : line)
+        };
+    }
+    int exit_code = 0;
+    std::from_chars(line.data() + kExitPrefix.size(), line.data() + line.size(), exit_code);
+    CommandEnd out{
+        exit_code == kKilledExitCode ? Prevented : Failed, error(ErrorCode::Aborted, line)
+    };
+    if (const std::size_t at = line.rfind(model::kCheckNotRunPrefix); at != std::string::npos) {
+        out.kind = Prevented;
+        out.obstacle = line.substr(at + model::kCheckNotRunPrefix.size());
+    }
+    return out;
+}
 
 void catch_backup_stop() {
     struct sigaction action{};
@@ -72,11 +105,13 @@ Result<std::string> BackupSession::send_request(
 
 Result<model::BackupPermit> BackupSession::fetch_permit(Duration timeout) {
     NL_TRY(const std::string json, send_request("GET", "permit", "", timeout));
+    NL_TRY(facts, wire::from_json<api::PermitFacts>(json));
     return wire::from_json<model::BackupPermit>(json);
 }
 
 Result<void> BackupSession::send_report(Duration timeout) {
-    NL_TRY_VOID(send_request("PUT", "report", wire::to_json(report), timeout));
+    const Value body = api::with_facts(wire::to_value(report), wire::to_value(report_facts));
+    NL_TRY_VOID(send_request("PUT", "report", wire::write_json(body), timeout));
     return {};
 }
 
@@ -121,7 +156,7 @@ Result<void> BackupSession::check_can_continue() {
     return !still && still.error().code == ErrorCode::Unavailable ? Result<void>() : still;
 }
 
-Result<void> BackupSession::run_command(
+CommandEnd BackupSession::run_to_end(
     const char* which,
     const std::string& task,
     bool is_stoppable,
@@ -137,24 +172,31 @@ Result<void> BackupSession::run_command(
         return verdict.size() < kBackupVerdictBytesMax && !(is_stoppable && is_backup_stopped()) &&
                (is_cancelled == nullptr || !*is_cancelled);
     });
-    if (verdict == "ok") {
-        return {};
+    const std::string name = backup_command_name(which, task);
+    if (streamed || !verdict.empty()) {
+        return decode_command_end(name, verdict);
     }
-    const ErrorCode code = streamed ? ErrorCode::Unavailable : streamed.error().code;
-    const bool refused = code == ErrorCode::NotFound || code == ErrorCode::PermissionDenied;
-    const bool timed_out = verdict.starts_with(model::kBackupTimeoutPrefix);
-    const bool ran = timed_out || verdict.starts_with("exit code");
-    if (timed_out) {
-        verdict = "timed out after " + verdict.substr(model::kBackupTimeoutPrefix.size());
+    const Error& error = streamed.error();
+    const bool refused =
+        error.code == ErrorCode::NotFound || error.code == ErrorCode::PermissionDenied;
+    return {
+        CommandEnd::Kind::Prevented,
+        fail(
+            refused ? ErrorCode::Aborted : ErrorCode::Unavailable,
+            "{} failed: {}",
+            name,
+            error.message
+        )
+    };
+}
+
+Result<void> BackupSession::check_store(agent::StoreUse use) {
+    const auto seen = agent::observe_store(permit.store_path, facts.store, use);
+    // Reading another store raises no condition.
+    if (use != agent::StoreUse::Read || seen.wrong_path.empty()) {
+        report_facts.store = seen;
     }
-    return fail(
-        refused || ran ? ErrorCode::Aborted : ErrorCode::Unavailable,
-        "{} failed: {}",
-        backup_command_name(which, task),
-        !streamed         ? streamed.error().message
-        : verdict.empty() ? "it was interrupted"
-                          : verdict
-    );
+    return agent::require_own_store(seen, facts.store);
 }
 
 Restic BackupSession::make_restic(std::function<Result<void>()> check) {

@@ -4,6 +4,7 @@
 #include "backup/base_backup.h"
 #include "backup/consistent_copy.h"
 #include "backup/postgres_directory.h"
+#include "backup/restorability.h"
 #include "backup/restore_check.h"
 #include "model/backup_directories.h"
 
@@ -61,14 +62,21 @@ private:
         if (action == model::kBackUp) {
             return back_up(restic);
         }
+        const Result<void> is_own_store = session_.check_store(agent::StoreUse::Read);
         auto opened = restic.open(false);
+        if (!opened && opened.error().code == ErrorCode::NotFound) {
+            NL_TRY_VOID(is_own_store);
+        }
         if (action == model::kListBackups && !opened &&
             opened.error().code == ErrorCode::NotFound) {
             host_.line("The store has no backups of \"{}\"", permit_.order.name);
             return {};
         }
         NL_TRY(const auto all, std::move(opened));
-        session_.note_list(all);
+        // The recorded backups identify the store, so those of another must not replace them.
+        if (is_own_store) {
+            session_.note_list(all);
+        }
         if (action == model::kRestoreBackup) {
             return restore_backup(session_, restic, all);
         }
@@ -240,12 +248,6 @@ private:
         };
     }
 
-    Result<Restic::BackupResult> upload(
-        Restic& restic, const std::string& path, const std::string& root, std::string_view label
-    ) {
-        return restic.back_up(path, labels_of(root, label), parent_);
-    }
-
     Result<ConsistentCopy> copy_volume(const std::string& path, std::int64_t disk_bytes) {
         auto copy = make_consistent_copy(
             {.volume = path,
@@ -267,20 +269,16 @@ private:
     Result<Restic::BackupResult> upload_in_place(Restic& restic, const VolumeDirectory& directory) {
         const auto before = survey_volume(directory.path);
         const bool is_watched = before && expose_later_writes(directory.path, *before);
-        NL_TRY(
-            auto made, upload(restic, directory.path, directory.root, model::kInconsistentBackup)
-        );
+        ResticSnapshot labels = labels_of(directory.root, model::kInconsistentBackup);
+        const auto data = PostgresDirectory::find(directory.path);
+        labels.has_live_postgres = data && data->is_in_use();
+        labels.has_dump = has_fresh_dump(directory.path, "dump.sql", now());
+        labels.has_before = !permit_.order.plan.before.empty();
+        NL_TRY(auto made, restic.back_up(directory.path, labels, parent_));
         const auto after = survey_volume(directory.path);
         is_unchanged_ = is_watched && after && after->digest == before->digest;
+        restorability_ = is_unchanged_ ? Restorability::Consistent : restorability(labels);
         return made;
-    }
-
-    /// A current dump makes a backup usable, whatever the state of the other files. The user's
-    /// `before` command may write one under any name.
-    bool has_only_live_postgres(const std::string& volume) const {
-        const auto data = PostgresDirectory::find(volume);
-        return data && data->is_in_use() && permit_.order.plan.before.empty() &&
-               !has_fresh_dump(volume, "dump.sql", started_);
     }
 
     /// An inconsistent backup is better than none, so it is the fallback, with a warning.
@@ -306,7 +304,10 @@ private:
                   );
         if (copy) {
             superseded_ = in_place ? in_place->id : "";
-            return upload(restic, copy->files->path(), directory.root, model::kConsistentBackup);
+            restorability_ = Restorability::Consistent;
+            return restic.back_up(
+                copy->files->path(), labels_of(directory.root, model::kConsistentBackup), parent_
+            );
         }
         if (!in_place) {
             NL_TRY(in_place, upload_in_place(restic, directory));
@@ -318,7 +319,6 @@ private:
                 "the writes or dump the database with -before",
                 copy.error().message
             );
-            is_unrestorable_ = has_only_live_postgres(directory.path);
         }
         return *in_place;
     }
@@ -399,12 +399,8 @@ private:
             // Copies of a stopped database must not displace the backup that its archive needs.
             std::erase(expired, base->backup.id);
         }
-        const auto usable = std::ranges::find_if(all.rbegin(), all.rend(), [&](const auto& one) {
-            return one.backup.series == permit_.series &&
-                   one.backup.consistency == model::kConsistentBackup;
-        });
-        if (is_unrestorable_ && usable != all.rend()) {
-            std::erase(expired, usable->backup.id);
+        if (const ResticSnapshot* consistent = newest_consistent(all, permit_.series)) {
+            std::erase(expired, consistent->backup.id);
         }
         if (expired.empty()) {
             return {};
@@ -432,6 +428,7 @@ private:
     Result<void> back_up(Restic& restic) {
         // Run the checks that can fail early before anything is frozen.
         NL_TRY_VOID(session_.volume());
+        NL_TRY_VOID(session_.check_store(agent::StoreUse::BackUp));
         NL_TRY(const auto all, restic.open(true));
         auto made = snapshot(restic, all);
         const Result<void> thawed = run_after();
@@ -464,6 +461,12 @@ private:
         if (!report_.warning.empty()) {
             host_.line("Warning: the backup is inconsistent: {}.", report_.warning);
         }
+        if (restorability_ == Restorability::ByHand) {
+            host_.line(
+                "Warning: it has a running PostgreSQL and no current dump.sql, so only `volume "
+                "restore -as-is` accepts it."
+            );
+        }
         NL_TRY_VOID(thawed);
         if (!superseded_.empty()) {
             NL_TRY_VOID_OR(
@@ -475,7 +478,7 @@ private:
             unless_locked(remove_expired(restic, made->id)),
             "the backup succeeded, but older backups could not be removed"
         );
-        if (is_unrestorable_) {
+        if (restorability_ == Restorability::Failed) {
             return failure(
                 "{}, because PostgreSQL changed its files while they were read: {}",
                 model::kUnrestorableBackupPrefix,
@@ -505,9 +508,7 @@ private:
     std::string parent_;
     /// The backup was read in place, and no file changed meanwhile.
     bool is_unchanged_{false};
-    /// The backup has a PostgreSQL whose files changed while they were read, and no dump of it.
-    bool is_unrestorable_{false};
-    WallTime started_{now()};
+    Restorability restorability_{Restorability::Consistent};
     /// An inconsistent backup that this task has replaced with a consistent one.
     std::string superseded_;
 };

@@ -35,6 +35,16 @@ protected:
     std::string parent_ = temp_.path() + "/copies";
 };
 
+TEST_F(CopiedVolume, LeavesOutWhatARestoreHasKept) {
+    const std::int64_t before = survey_volume(source_)->disk_bytes;
+    fs::create_directory(source_ + "/pgsql_tmp.before-restore");
+    write("pgsql_tmp.before-restore/old", std::string(100'000, 'x'));
+    EXPECT_EQ(survey_volume(source_)->disk_bytes, before);
+    const auto copy = create();
+    ASSERT_TRUE(copy->update(false, always_continue));
+    EXPECT_EQ(io::list_directory(copy->path()).value(), std::vector<std::string>{"sub"});
+}
+
 TEST_F(CopiedVolume, FollowsEveryKindOfChange) {
     write("rewritten", "aaaa");
     write("shortened", "long text");

@@ -88,16 +88,33 @@ bool kill_processes_in(const std::vector<ConfinedDirectory>& directories) {
     return has_killed;
 }
 
-CheckResult classify_check_error(const Error& error) {
+CheckResult check_result_of(const CommandEnd& end) {
     using enum CheckResult::Outcome;
-    const std::string& message = error.message;
-    if (const std::size_t at = message.rfind(model::kCheckNotRunPrefix); at != std::string::npos) {
-        return {NotRun, message.substr(at + model::kCheckNotRunPrefix.size())};
+    if (end.kind == CommandEnd::Kind::Succeeded) {
+        return {};
     }
-    const bool has_ended_by_itself =
-        message.contains("failed: exit code") && !message.contains("failed: exit code 137");
-    const bool has_timed_out = message.contains("failed: timed out");
-    return {has_ended_by_itself || has_timed_out ? Failed : NotRun, message};
+    return {
+        end.kind == CommandEnd::Kind::Failed ? Failed : NotRun,
+        end.obstacle.empty() ? end.result.error().message : end.obstacle
+    };
+}
+
+/// Returns the result of a check that has to end now, if the node is short of space or memory.
+std::optional<CheckResult> resource_shortage(std::int64_t disk_reserve) {
+    const bool is_disk_low = free_disk_bytes(".") < disk_reserve;
+    if (!is_disk_low && !is_memory_low()) {
+        return std::nullopt;
+    }
+    const std::int64_t reserve = is_disk_low ? disk_reserve : kCheckMemoryReserveBytes;
+    return CheckResult{
+        CheckResult::Outcome::NotRun,
+        fmt::format(
+            "it was ended, because the node had less than {} of {} left",
+            binary_size(static_cast<std::uint64_t>(reserve)),
+            is_disk_low ? "disk space" : "memory"
+        ),
+        is_disk_low
+    };
 }
 
 }  // namespace
@@ -109,18 +126,8 @@ std::int64_t node_reserve_bytes(const std::string& path) {
 }
 
 Result<void> check_node_resources(std::int64_t disk_reserve) {
-    const bool is_disk_low = free_disk_bytes(".") < disk_reserve;
-    if (!is_disk_low && !is_memory_low()) {
-        return {};
-    }
-    return fail(
-        ErrorCode::ResourceExhausted,
-        "it was ended, because the node had less than {} of {} left",
-        binary_size(
-            static_cast<std::uint64_t>(is_disk_low ? disk_reserve : kCheckMemoryReserveBytes)
-        ),
-        is_disk_low ? "disk space" : "memory"
-    );
+    const auto shortage = resource_shortage(disk_reserve);
+    return shortage ? fail(ErrorCode::ResourceExhausted, "{}", shortage->reason) : Result<void>();
 }
 
 Result<void> configure_helper(const model::BackupPermit& permit, std::string_view start_file) {
@@ -158,31 +165,26 @@ CheckResult run_check(
     }
     std::atomic<bool> is_cancelled{false};
     auto command = std::async(std::launch::async, [&] {
-        return session.run_command(
+        return session.run_to_end(
             which, session.permit.helper_task, true, {{"data", data}}, &is_cancelled
         );
     });
     std::optional<CheckResult> ended;
     // The servers limit how long the command runs.
     while (command.wait_for(kCheckWatchInterval) != std::future_status::ready) {
-        if (const auto enough = check_node_resources(disk_reserve); !enough && !ended) {
-            ended = {
-                CheckResult::Outcome::NotRun,
-                enough.error().message,
-                enough.error().message.contains("disk")
-            };
-            is_cancelled = true;
-        }
+        ended = ended ? ended : resource_shortage(disk_reserve);
         if (ended) {
+            is_cancelled = true;
             kill_processes_in(directories);
         }
     }
-    const Result<void> done = command.get();
-    for (int round = 0; !done && round < kCheckKillRoundsMax && kill_processes_in(directories);
+    const CommandEnd end = command.get();
+    for (int round = 0;
+         !end.result && round < kCheckKillRoundsMax && kill_processes_in(directories);
          ++round) {
         std::this_thread::sleep_for(kCheckWatchInterval);
     }
-    return ended.value_or(done ? CheckResult{} : classify_check_error(done.error()));
+    return ended.value_or(check_result_of(end));
 }
 
 }  // namespace nl::backup

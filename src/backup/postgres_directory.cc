@@ -19,7 +19,8 @@ constexpr std::size_t kWalReadBytes = 256U << 10;
 /// Returns 0 for a directory that is not a data directory.
 int data_directory_rank(const ConfinedDirectory& directory) {
     if (!directory.has("global/pg_control")) {
-        return 0;
+        // The WAL of a damaged database is still worth archiving.
+        return directory.has(kArchiveMarkerFile) && directory.has("pg_wal") ? 1 : 0;
     }
     return directory.has("postmaster.pid") || directory.has("backup_label") ? 3
            : directory.has(kArchiveMarkerFile)                              ? 2
@@ -64,6 +65,10 @@ Result<PostgresDirectory> PostgresDirectory::find(const std::string& volume) {
 
 bool PostgresDirectory::is_recovering() const {
     return files.has("recovery.signal") || files.has("standby.signal") || files.has("backup_label");
+}
+
+Bytes PostgresDirectory::system_id() const {
+    return files.read("global/pg_control").value_or("").substr(0, sizeof(std::uint64_t));
 }
 
 bool PostgresDirectory::is_in_use() const {

@@ -49,6 +49,9 @@ struct PostgresDirectory {
     bool is_recovering() const;
     /// Returns true if the files are those of a running database that is not in backup mode.
     bool is_in_use() const;
+    /// Returns the identifier that a database shares with its backups and standbys, if it is
+    /// readable.
+    Bytes system_id() const;
     /// Returns an empty marker if there is no valid one for `series`.
     ArchiveMarker marker(const std::string& series) const;
     Result<void> write_marker(const ArchiveMarker& marker) const;

@@ -60,7 +60,7 @@ Result<std::set<std::string>> find_members(
     Bytes system;
     if (const auto data = PostgresDirectory::find(volume);
         !volume.empty() && data && is_patroni_member(*data)) {
-        system = data->files.read("global/pg_control").value_or("").substr(0, kSystemIdBytes);
+        system = data->system_id();
     } else if (has_promotion && spans.size() > 1 && !history_of(snapshots, archives, own)) {
         const auto newest = std::ranges::max_element(archives, {}, &WalArchive::start_time);
         NL_TRY(system, archived_system_id(store, *newest));

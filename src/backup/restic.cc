@@ -55,6 +55,9 @@ constexpr std::string_view kFormatTag = "format=";
 /// restic records when a stream began, but a base backup is of the time when it ended.
 constexpr std::string_view kEndTimeTag = "end-time=";
 constexpr std::string_view kExtraTag = "extra";
+constexpr std::string_view kLivePostgresTag = "live-postgres";
+constexpr std::string_view kDumpTag = "dump";
+constexpr std::string_view kBeforeTag = "before";
 constexpr std::string_view kIncompleteTag = "incomplete";
 constexpr std::string_view kLabelsOfTag = "labels-of=";
 constexpr std::string_view kTarFileName = "volume.tar";
@@ -177,8 +180,14 @@ std::string tags_of(const ResticSnapshot& labels) {
     if (labels.backup.time != 0) {
         tags.push_back(fmt::format("{}{}", kEndTimeTag, labels.backup.time));
     }
-    if (labels.is_extra) {
-        tags.emplace_back(kExtraTag);
+    for (const auto& [tag, is_set] :
+         {std::pair(kExtraTag, labels.is_extra),
+          std::pair(kLivePostgresTag, labels.has_live_postgres),
+          std::pair(kDumpTag, labels.has_dump),
+          std::pair(kBeforeTag, labels.has_before)}) {
+        if (is_set) {
+            tags.emplace_back(tag);
+        }
     }
     return fmt::format("{}", fmt::join(tags, ","));
 }
@@ -254,6 +263,9 @@ void read_snapshot_tags(const Value& item, ResticSnapshot& into) {
             std::from_chars(&tag[kEndTimeTag.size()], tag.data() + tag.size(), into.backup.time);
         }
         into.is_extra = into.is_extra || tag == kExtraTag;
+        into.has_live_postgres = into.has_live_postgres || tag == kLivePostgresTag;
+        into.has_dump = into.has_dump || tag == kDumpTag;
+        into.has_before = into.has_before || tag == kBeforeTag;
         into.is_incomplete = into.is_incomplete || tag == kIncompleteTag;
     }
 }

@@ -29,6 +29,12 @@ struct ResticSnapshot {
     bool is_incomplete{};
     /// If set, this is not a backup, and only carries the labels of the snapshot with that ID.
     std::string labels_of{};
+    /// True if it has the files of a running PostgreSQL, and if it has a current dump.sql. A
+    /// restore finds both out from the files, because older backups lack these labels.
+    bool has_live_postgres{};
+    bool has_dump{};
+    /// True if a `before` command prepared it.
+    bool has_before{};
 };
 
 /// Parses the output of `restic snapshots --json`, oldest first. Errors: InvalidArgument.

@@ -5,9 +5,11 @@
 #include "backup/helper_check.h"
 #include "backup/postgres_recovery.h"
 #include "backup/postgres_settings.h"
+#include "backup/replaced_files.h"
 #include "backup/replica_set.h"
+#include "backup/restorability.h"
+#include "backup/restore_advice.h"
 #include "backup/volume_copy.h"
-#include "backup/wal_archiver.h"
 #include "base/strings.h"
 #include "io/files.h"
 #include "io/program_lookup.h"
@@ -29,6 +31,8 @@ namespace {
 
 /// While a volume is younger than this, a restore may well be meant for the one that it replaced.
 constexpr Duration kNewHistoryAge = hours(7 * 24);
+/// Within this time, a running database's archiver has uploaded a commit or reported a failure.
+constexpr Duration kArchiveLag = seconds(13);
 /// The command "login" leaves this file in the shared directory if it cannot tell.
 constexpr const char* kUnverifiedFile = "unverified";
 /// Only this task can reach its working directory.
@@ -82,8 +86,12 @@ public:
         const bool is_same_name =
             order_.from_name == order_.name && order_.from_type == order_.type;
         own_files_ = is_same_name ? directory.path : "";
-        if (!directory.empty && order_.replace && is_same_name) {
-            archive_last_wal(directory.path);
+        old_files_.emplace(session_, directory, all_);
+        if (directory.empty || order_.replace) {
+            old_files_->save_wal(store_);
+        }
+        if (!is_same_name) {
+            NL_TRY_VOID(await_source_archive());
         }
         NL_TRY_VOID(choose());
         if (!directory.empty && !order_.replace) {
@@ -109,6 +117,7 @@ public:
             }
             return explain_failure(kept.error(), directory);
         }
+        old_files_->note_restored(plan_.snapshot.backup.id);
         session_.report.restored = plan_.snapshot.backup;
         session_.report.warning = check_.outcome == Outcome::NotRun ? check_.reason : "";
         print_result(fmt::format("\"{}\"", order_.name));
@@ -121,10 +130,12 @@ public:
         }
         if (!kept->empty()) {
             host_.line(
-                "The volume's old files are kept. Once the database works, delete them on node "
-                "\"{}\" with: rm -r '{}'",
+                "The volume's old files are kept. Once {}, delete them on node \"{}\" with: rm -r "
+                "'{}'",
+                old_files_->has_unsaved_wal() ? "you need none of their transactions"
+                                              : "the database works",
                 permit_.node,
-                *kept
+                strings::replace_all(*kept, "'", R"('\'')")
             );
         }
         return {};
@@ -193,13 +204,17 @@ private:
         }
         bool keeps_old = false;
         const auto fill_volume = [&](const std::string& into) -> Result<void> {
-            NL_TRY_VOID(fill(into, is_same_name));
+            NL_TRY_VOID(fill_skipping_failed(into, is_same_name));
+            if (const auto data = PostgresDirectory::find(into)) {
+                NL_TRY_VOID(old_files_->check_nothing_is_missing(*data, plan_, last_commit_));
+            }
             NL_TRY_VOID(verify_login(into, is_same_name));
             if (const auto data = PostgresDirectory::find(into);
                 data && check_.outcome == Outcome::NotRun) {
                 NL_TRY_VOID(link_pending_wal(*data));
             }
-            if (check_.outcome == Outcome::NotRun && !directory.empty) {
+            keeps_old = old_files_->has_unsaved_wal();
+            if (check_.outcome == Outcome::NotRun && !old_files_->is_dispensable()) {
                 NL_TRY(keeps_old, can_keep_old_files(into));
             }
             NL_TRY_VOID(session_.check_permit(kBackupServerTimeout));
@@ -274,6 +289,7 @@ private:
     Result<void> verify_login(const std::string& into, bool continues_archive) {
         const auto data = PostgresDirectory::find(into);
         if (is_closed_ && !order_.force) {
+            print_restore_choices(session_, all_, plan_.snapshot.backup);
             return failure(
                 "{} The volume is unchanged.", inconsistency_warning(plan_.snapshot.backup)
             );
@@ -386,25 +402,55 @@ private:
         return {};
     }
 
-    /// The archiver has usually done this, but the WAL is about to be deleted.
-    void archive_last_wal(const std::string& volume) {
-        const auto data = PostgresDirectory::find(volume);
-        if (!data || data->marker(permit_.series).id.empty()) {
-            return;
-        }
-        WalArchiver archiver(volume, permit_.series, false);
-        const auto upload = [&]() -> Result<void> {
-            NL_TRY(WalStore store, session_.open_wal_store());
-            for (bool is_behind = true; is_behind;) {
-                NL_TRY(const auto progress, archiver.catch_up(store, session_.now()));
-                is_behind = progress.is_behind;
-            }
+    /// The source of a copy may be running, and not have archived the requested time yet.
+    Result<void> await_source_archive() {
+        const Duration left = WallTime{order_.target_time} + kArchiveLag - session_.now();
+        if (left <= Duration{} || session_.facts.restore.archived_until.empty()) {
             return {};
-        };
-        if (const auto done = upload(); !done) {
+        }
+        host_.line(
+            "Waiting up to {} for the WAL of that time to be archived", to_string(kArchiveLag)
+        );
+        sleep_for(std::min(left, kArchiveLag));
+        return session_.check_permit(kBackupServerTimeout);
+    }
+
+    /// Like fill(), but goes back from a backup that was reported as failed, if the user allows it.
+    Result<void> fill_skipping_failed(const std::string& into, bool continues_archive) {
+        const WallTime newest{plan_.snapshot.backup.time};
+        // Each round that continues has removed a backup from the list.
+        for (bool is_filled = false;;) {
+            const ResticSnapshot tried = plan_.snapshot;
+            const bool is_skipped = session_.facts.restore.skips_failed &&
+                                    restorability(tried) == Restorability::Failed;
+            const ResticSnapshot* earlier =
+                is_skipped ? fallback_for(all_, tried, newest) : nullptr;
+            if (earlier == nullptr && is_filled) {
+                return {};
+            }
+            is_filled = earlier == nullptr;
+            if (is_filled) {
+                NL_TRY_VOID(fill(into, continues_archive));
+                continue;
+            }
+            const std::int64_t time = earlier->backup.time;
             host_.line(
-                "Warning: the volume's last WAL could not be archived: {}.", done.error().message
+                "Warning: skipping backup {} of {}, which was reported as failed, and going back "
+                "to that of {}.",
+                tried.backup.id,
+                host_.time(WallTime{tried.backup.time}),
+                host_.time(WallTime{time})
             );
+            std::erase_if(all_, [&](const ResticSnapshot& one) {
+                return one.backup.series == tried.backup.series && one.backup.time > time;
+            });
+            is_closed_ = false;
+            NL_TRY(const auto files, ConfinedDirectory::open(into));
+            NL_TRY(const auto names, files.list());
+            for (const std::string& name : names) {
+                NL_TRY_VOID(files.remove(name));
+            }
+            NL_TRY_VOID(choose());
         }
     }
 
@@ -465,7 +511,8 @@ private:
         NL_TRY_VOID(restic_.restore(backup, into));
         // The root may be the data directory, whose owner the recovery files inherit.
         NL_TRY_VOID(set_volume_root(into, plan_.snapshot.root));
-        const bool is_unsafe = backup.consistency != model::kConsistentBackup && !order_.as_is;
+        const bool is_unsafe =
+            restorability(plan_.snapshot) != Restorability::Consistent && !order_.as_is;
         const auto data = PostgresDirectory::find(into);
         if (!data) {
             return is_unsafe && permit_.database == model::kRedis ? use_redis_dump(into)
@@ -489,12 +536,18 @@ private:
             };
             return continues_archive ? data->write_marker(marker) : Result<void>();
         }
-        if (!is_unsafe || !data->is_in_use()) {
+        ResticSnapshot& labels = plan_.snapshot;
+        if (!labels.has_live_postgres) {
+            labels.has_before = labels.has_before || session_.facts.restore.has_before;
+        }
+        labels.has_live_postgres = data->is_in_use();
+        labels.has_dump = has_fresh_dump(into, "dump.sql", WallTime{backup.time});
+        if (order_.as_is || !has_unusable_database(labels)) {
             was_stopped_ = is_unsafe;
             return {};
         }
-        has_dump_ = has_fresh_dump(into, "dump.sql", WallTime{backup.time});
-        if (has_dump_ && permit_.database == model::kPostgres && !permit_.helper_task.empty() &&
+        if (restorability(labels) == Restorability::FromDump &&
+            permit_.database == model::kPostgres && !permit_.helper_task.empty() &&
             !data->relative.empty()) {
             return load_postgres_dump(into, data->relative);
         }
@@ -660,12 +713,13 @@ private:
                 : "is inconsistent: files changed while they were read",
             !is_closed_ ? "Check the database before it is used, load its dump if it has one, or "
                           "restore a consistent backup with -backup."
-            : has_dump_ ? "PostgreSQL will not start on these files. If `deploy` created the "
-                          "database, run its job and restore again, which loads dump.sql. "
-                          "Otherwise, restore with -as-is and load the dump."
-                        : "PostgreSQL will not start on these files, and the backup has no current "
-                          "dump.sql. Restore a consistent backup with -backup, or accept the risk "
-                          "with -as-is."
+            : plan_.snapshot.has_dump
+                ? "PostgreSQL will not start on these files. If `deploy` created the "
+                  "database, run its job and restore again, which loads dump.sql. "
+                  "Otherwise, restore with -as-is and load the dump."
+                : "PostgreSQL will not start on these files, and the backup has no current "
+                  "dump.sql. Restore a consistent backup with -backup, or accept the risk "
+                  "with -as-is."
         );
     }
 
@@ -674,7 +728,10 @@ private:
     const model::BackupPermit& permit_;
     const model::BackupOrder& order_;
     Restic& restic_;
-    const std::vector<ResticSnapshot>& all_;
+    /// The store's backups, without those that were skipped.
+    std::vector<ResticSnapshot> all_;
+    /// Empty in a test.
+    std::optional<ReplacedFiles> old_files_;
     std::optional<WalStore> store_;
     std::vector<WalArchive> archives_;
     /// The volume's directory, if it is restored from the backups of its own name.
@@ -685,7 +742,6 @@ private:
     WallTime last_commit_;
     /// The name of the dump that has replaced the database's files, if any.
     std::string loaded_dump_;
-    bool has_dump_{false};
     /// The backup is not labeled consistent, but PostgreSQL was not writing to it unprepared.
     bool was_stopped_{false};
     bool is_closed_{false};

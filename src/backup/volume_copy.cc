@@ -1,5 +1,6 @@
 #include "backup/volume_copy.h"
 
+#include "backup/volume_directory.h"
 #include "base/byte_size.h"
 #include "drivers/files/tree_walk.h"
 #include "io/clock.h"
@@ -83,6 +84,11 @@ Result<std::vector<std::string>> names_in(int directory, std::size_t depth) {
     auto names = io::list_directory(path_of_descriptor(directory));
     if (!names && names.error().code == ErrorCode::NotFound) {
         return {};
+    }
+    if (names && depth == 0) {
+        // No backup includes what restores have left in the volume.
+        std::erase(*names, kRestoreDirectory);
+        std::erase(*names, kKeptFilesDirectory);
     }
     if (names) {
         std::ranges::sort(*names);

@@ -13,9 +13,12 @@ namespace nl::backup {
 /// Staging directory inside a volume during a restore. Neither it nor `lost+found` counts as
 /// content.
 inline constexpr std::string_view kRestoreDirectory = ".nomad-restore";
-/// Has the previous contents after a restore that could not be checked. It is not content either.
-/// The volume may be a data directory, in which pg_basebackup skips names with this prefix.
+/// Has the previous contents after a restore if they may be the only copy of some data. It is not
+/// content either. The volume may be a data directory, in which pg_basebackup skips names with this
+/// prefix.
 inline constexpr std::string_view kKeptFilesDirectory = "pgsql_tmp.before-restore";
+/// In kKeptFilesDirectory: the WAL that a restore could not upload (WalStore::use_spool).
+inline constexpr std::string_view kWalSpoolDirectory = "unarchived-wal";
 
 /// Returns false for these directories, given the name of an entry of the volume's root.
 bool is_volume_content(std::string_view name);

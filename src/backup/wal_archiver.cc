@@ -74,6 +74,13 @@ Result<std::optional<WalArchive>> WalArchiver::resume(
     child.parent = marker.parent;
     child.base = marker.base;
     child.first = child.last = static_cast<std::int64_t>(head.first);
+    // The parent's end is missing if its spool was deleted. A new base backup is then needed.
+    if (parent && parent->last < child.first) {
+        NL_TRY(const auto end, unless_missing(store.read_segment(*parent, parent->last)));
+        if (!end || !WalReader({}).read(parent->segment(parent->last), *end)) {
+            return std::nullopt;
+        }
+    }
     return parent && parent->timeline < child.timeline && is_continued_by(child, data, head)
                ? std::optional(child)
                : std::nullopt;

@@ -203,6 +203,34 @@ TEST_F(WalArchiverTest, AFenceClosesTheDatabaseAndLaterCommitsAreCounted) {
     EXPECT_EQ(settings(), "work_mem = 1\n");
 }
 
+TEST_F(WalArchiverTest, SpooledWalIsReadAtOnceAndUploadedLaterUnlessItIsOutdated) {
+    const std::string volume = root_ + "/volume";
+    write_wal(1, {1}, false);
+    const std::string id = catch_up().archive.id;
+    WalStore spooling(drivers::open_output_directory(root_ + "/store", {}), "wal/", {"key"});
+    spooling.use_spool(volume);
+    const auto spool = [&] {
+        return WalArchiver(volume, "series", false).catch_up(spooling, WallTime{1});
+    };
+    write_wal(1, {1, 2}, true);
+    write_wal(2, {3}, false);
+    ASSERT_TRUE(spool());
+    EXPECT_EQ(spooling.archives()->at(0).last, 2);
+    EXPECT_EQ(store_.archive(id)->last, 1);
+    ASSERT_TRUE(store_.upload_spool(volume, "series"));
+    EXPECT_TRUE(verify_wal(store_, {{}, store_.archives().value()}));
+    EXPECT_EQ(store_.archive(id)->last, 2);
+
+    write_wal(2, {3, 4}, false);
+    ASSERT_TRUE(spool());
+    write_wal(2, {3, 4, 5}, true);
+    write_wal(3, {6}, false);
+    catch_up();
+    ASSERT_TRUE(store_.upload_spool(volume, "series"));
+    EXPECT_EQ(io::list_directory(volume)->size(), 1U);
+    EXPECT_EQ(recover(id, {}), kYear2000 + seconds(6));
+}
+
 TEST_F(WalArchiverTest, FollowsNoLinkOutOfTheVolume) {
     ASSERT_TRUE(io::write_file_atomic(root_ + "/outside", test_segment(1, {1}, false)));
     std::filesystem::create_symlink(root_ + "/outside", data_ + wal_file(1));

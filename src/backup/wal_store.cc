@@ -1,10 +1,13 @@
 #include "backup/wal_store.h"
 
 #include "agent/backups/backup_archive.h"
+#include "backup/confined_directory.h"
 #include "backup/permitted_store.h"
+#include "backup/volume_directory.h"
 #include "io/storage/gzip_stream.h"
 #include "wire/json.h"
 
+#include <algorithm>
 #include <ranges>
 
 namespace nl::backup {
@@ -15,6 +18,8 @@ constexpr const char* kWalFencesDirectory = "fences/";
 /// Segments are grouped by these leading digits of their names, which keeps listings short.
 constexpr std::size_t kWalGroupChars = 16;
 constexpr std::int64_t kWalGroupBytes = 1LL << 32;
+/// If the restore fails, the old database needs room to start again.
+constexpr std::int64_t kSpoolReserveBytes = 128 << 20;
 
 }  // namespace
 
@@ -41,6 +46,59 @@ Result<WalStore> WalStore::open(
     }
     NL_TRY(auto objects, open_permitted_store(permit, std::move(given_up), retry_for));
     return WalStore(std::move(objects), permit.wal_directory, permit.keys);
+}
+
+WalStore WalStore::open_spool(const std::string& volume) const {
+    return {
+        drivers::open_output_directory(volume, {}),
+        fmt::format("{}/{}/", kKeptFilesDirectory, kWalSpoolDirectory),
+        keys_
+    };
+}
+
+void WalStore::use_spool(const std::string& volume) {
+    spool_ = std::make_unique<WalStore>(open_spool(volume));
+    spool_volume_ = volume;
+}
+
+Result<void> WalStore::upload_spooled(WalStore& spool, const WalArchive& spooled) {
+    const auto stored = archive(spooled.id);
+    if (!stored && stored.error().code != ErrorCode::NotFound) {
+        return std::unexpected(stored.error());
+    }
+    // An agent that does not know the spool may have archived more since.
+    const bool is_outdated = stored && std::pair(stored->last, stored->end_time) >
+                                           std::pair(spooled.last, spooled.end_time);
+    if (is_outdated) {
+        return spool.remove(spooled);
+    }
+    for (std::int64_t number = stored ? stored->last : spooled.first; number <= spooled.last;
+         ++number) {
+        const auto segment = spool.read_segment(spooled, number);
+        if (!segment && segment.error().code == ErrorCode::NotFound) {
+            continue;
+        }
+        NL_TRY_VOID(segment);
+        NL_TRY_VOID(write_segment(spooled, number, *segment));
+        NL_TRY_VOID(spool.objects_->remove(spool.directory_ + segment_object(spooled, number)));
+    }
+    NL_TRY_VOID(write_archive(spooled));
+    return spool.remove(spooled);
+}
+
+// A damaged spool stays where it is, but must not keep new WAL from being archived.
+Result<void> WalStore::upload_spool(const std::string& volume, const std::string& series) {
+    NL_ASSERT(!uses_spool());
+    WalStore spool = open_spool(volume);
+    auto all = spool.archives().value_or(std::vector<WalArchive>());
+    std::ranges::sort(all, {}, &WalArchive::start_time);
+    for (const WalArchive& one : all) {
+        const auto done = one.series == series ? upload_spooled(spool, one) : Result<void>();
+        if (!done && done.error().code != ErrorCode::Corruption) {
+            return done;
+        }
+    }
+    return {};
 }
 
 Result<void> WalStore::write(const std::string& name, BytesView data) {
@@ -85,22 +143,28 @@ Result<Bytes> WalStore::read(const std::string& name) {
 }
 
 Result<std::vector<WalArchive>> WalStore::archives() {
-    NL_TRY(const auto listed, objects_->list(directory_ + kWalArchivesDirectory));
+    NL_TRY(const auto ids, list(directory_ + kWalArchivesDirectory));
     std::vector<WalArchive> out;
-    for (const io::S3Object& object : listed) {
-        NL_TRY(WalArchive one, archive(object.name.substr(object.name.rfind('/') + 1)));
+    for (const std::string& id : ids) {
+        NL_TRY(WalArchive one, archive(id));
         out.push_back(std::move(one));
     }
     return out;
 }
 
 Result<WalArchive> WalStore::archive(const std::string& id) {
+    if (spool_) {
+        if (auto spooled = spool_->archive(id)) {
+            return spooled;
+        }
+    }
     NL_TRY(const Bytes json, read(kWalArchivesDirectory + id));
     return wire::from_json<WalArchive>(json);
 }
 
 Result<void> WalStore::write_archive(const WalArchive& archive) {
-    return write(kWalArchivesDirectory + archive.id, wire::to_json(archive));
+    return (spool_ ? *spool_ : *this)
+        .write(kWalArchivesDirectory + archive.id, wire::to_json(archive));
 }
 
 std::string WalStore::segment_object(const WalArchive& archive, std::int64_t number) const {
@@ -111,11 +175,22 @@ std::string WalStore::segment_object(const WalArchive& archive, std::int64_t num
 Result<void> WalStore::write_segment(
     const WalArchive& archive, std::int64_t number, BytesView data
 ) {
-    return write(segment_object(archive, number), data);
+    if (spool_ && free_disk_bytes(spool_volume_) < kSpoolReserveBytes + std::ssize(data)) {
+        return fail(ErrorCode::ResourceExhausted, "the volume's disk has no room for it either");
+    }
+    return (spool_ ? *spool_ : *this).write(segment_object(archive, number), data);
 }
 
 Result<Bytes> WalStore::read_segment(const WalArchive& archive, std::int64_t number) {
-    return read(segment_object(archive, number));
+    auto stored = read(segment_object(archive, number));
+    if (spool_) {
+        // A segment only grows, so the longer copy is the newer one.
+        if (auto spooled = spool_->read_segment(archive, number);
+            spooled && (!stored || spooled->size() >= stored->size())) {
+            return spooled;
+        }
+    }
+    return stored;
 }
 
 Result<std::optional<WalFence>> WalStore::fence(const std::string& archive_id) {
@@ -144,6 +219,9 @@ std::string WalStore::segment_directory(const WalArchive& archive, std::int64_t 
 Result<std::set<std::string>> WalStore::list(const std::string& directory) {
     NL_TRY(const auto listed, objects_->list(directory));
     std::set<std::string> out;
+    if (spool_ && directory.starts_with(directory_)) {
+        NL_TRY(out, spool_->list(spool_->directory_ + directory.substr(directory_.size())));
+    }
     for (const io::S3Object& object : listed) {
         out.insert(object.name.substr(object.name.rfind('/') + 1));
     }

@@ -75,6 +75,14 @@ public:
         const model::BackupPermit& permit, std::function<bool()> given_up, Duration retry_for
     );
 
+    /// From now on, segments and archives are written to a spool in the directory `volume`, and
+    /// reads find them there first. Writes fail with ResourceExhausted before the disk is full.
+    void use_spool(const std::string& volume);
+    bool uses_spool() const { return spool_ != nullptr; }
+    /// Moves what that spool has of `series` into the store. If it is interrupted, the next call
+    /// continues. Call it before archiving anything else.
+    Result<void> upload_spool(const std::string& volume, const std::string& series);
+
     Result<std::vector<WalArchive>> archives();
     /// Errors: NotFound, Corruption, and those of the store.
     Result<WalArchive> archive(const std::string& id);
@@ -100,6 +108,8 @@ public:
     Result<void> remove(const WalArchive& archive);
 
 private:
+    WalStore open_spool(const std::string& volume) const;
+    Result<void> upload_spooled(WalStore& spool, const WalArchive& spooled);
     std::string segment_object(const WalArchive& archive, std::int64_t number) const;
     Result<void> write(const std::string& name, BytesView data);
     Result<Bytes> read(const std::string& name);
@@ -107,6 +117,8 @@ private:
     std::unique_ptr<drivers::OutputStore> objects_;
     std::string directory_;
     std::vector<std::string> keys_;
+    std::unique_ptr<WalStore> spool_;
+    std::string spool_volume_;
 };
 
 }  // namespace nl::backup

@@ -76,7 +76,18 @@ class Shop(netns.NetCluster):
         self.project = write(Path(self.folder, "shop"), FILES | {"compose.yaml": json.dumps(compose)})
         self.image = official_images.postgres(int(service["image"].split(":")[1]))
         self.store = Path(self.folder, "store")
+        self.store.mkdir()
+        netns.run("mount", "-t", "tmpfs", "-o", f"size={AMPLE_MEGABYTES}m,mode=755", "none", str(self.store))
         self.make_namespaces(2)
+
+    @contextlib.contextmanager
+    def full_store(self):
+        netns.run("mount", "-o", f"remount,size={shutil.disk_usage(self.store).used + (8 << 20)}", str(self.store))
+        with contextlib.suppress(OSError):
+            (self.store / "filler").write_bytes(bytes(32 << 20))
+        yield
+        (self.store / "filler").unlink()
+        netns.run("mount", "-o", f"remount,size={AMPLE_MEGABYTES}m", str(self.store))
 
     def __exit__(self, kind, value, trace):
         for machine in self.servers:
@@ -132,6 +143,29 @@ class DatabaseMachine(Machine):
     def leave_free(self, megabytes):
         netns.run("mount", "-o", f"remount,size={shutil.disk_usage(self.disk).used + (megabytes << 20)}", str(self.disk))
 
+    @contextlib.contextmanager
+    def unmounted_store(self):
+        """Shows this machine an empty directory in place of the store, and checks that it stays empty."""
+        empty = self.root / "mount point"
+        empty.mkdir(exist_ok=True)
+        self.run("mount", "--bind", empty, self.cluster.store)
+        yield
+        self.run("umount", "-l", self.cluster.store)
+        assert not list(empty.iterdir()), "backups or WAL went to the machine's own disk"
+
+    @contextlib.contextmanager
+    def spoiled_copies(self):
+        """Keeps the database writing, and leaves no room for a consistent copy of its files."""
+        copies = self.disk / "nomad-lite/client/backups/copies"
+        self.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=1m", "none", copies)
+        self.run("docker", "exec", "-d", self.container(), "sh", "-c", "echo 'insert into orders default values \\watch 0.05' | psql -h 127.0.0.1 -U app")
+        yield
+        self.sql("select pg_terminate_backend(pid) from pg_stat_activity where query like 'insert%'")
+        self.run("umount", copies)
+
+    def wait_stopped(self):
+        until("all tasks to end", lambda: all(one["ClientStatus"] != "running" for one in self.get("/v1/allocations")), TIMEOUT)
+
     def container(self):
         return self.run("docker", "ps", "-qf", "name=^db-").strip()
 
@@ -153,8 +187,14 @@ class DatabaseMachine(Machine):
         return self
 
     def archive(self):
+        last = self.status()["LastBackupID"]
+        old_problem = self.status()["Problem"]
         self.nomad("volume", "backup", "-schedule", "0 3 1 1 *", "-database", "postgres", VOLUME)
-        status = until("a base backup", lambda: ((now := self.status())["Problem"] or (now["LastBackupID"] and not now["RunningJobID"])) and now, TIMEOUT)
+
+        def has_ended(now):
+            return (now["Problem"] not in ("", old_problem) or (now["LastBackupID"] != last and not now["RunningJobID"])) and now
+
+        status = until("a base backup", lambda: has_ended(self.status()), TIMEOUT)
         assert not status["Problem"]
         return self
 

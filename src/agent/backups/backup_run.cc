@@ -2,9 +2,11 @@
 
 #include "agent/backups/restore_files.h"
 #include "agent/backups/store_check.h"
+#include "agent/backups/store_mark.h"
 #include "agent/http/buffered_response.h"
 #include "agent/images/layer_store.h"
 #include "api/backups/backup_status.h"
+#include "api/backups/store_identity.h"
 #include "api/batch_queue/batch_queue.h"
 #include "api/handling/writing.h"
 #include "api/images/stored_images.h"
@@ -46,13 +48,6 @@ Result<T> await_callback(const std::function<bool()>& is_cancelled, Start start)
         }
     }
     return Result<T>(std::in_place, future.get());
-}
-
-/// Returns an ID such as "20270131T030000Z", which sorts by time.
-std::string backup_id_at(WallTime time) {
-    std::string id = to_rfc3339(WallTime{time.unix_ns - time.unix_ns % seconds(1).ns});
-    std::erase_if(id, [](char c) { return c == '-' || c == ':'; });
-    return id;
 }
 
 std::string count_of_noun(std::size_t count, std::string_view noun) {
@@ -134,6 +129,7 @@ Result<void> BackupRun::back_up(WallTime started) {
             config.volume
         );
     }
+    NL_TRY_VOID(check_store(config));
     BackupArchive archive(*store.objects, record_.key, parts_.data_dir + "/server/backup.upload");
     NL_TRY_VOID(archive.objects());
     // The state must contain the key of volume backups, so that the recovery key covers them.
@@ -142,8 +138,10 @@ Result<void> BackupRun::back_up(WallTime started) {
         [saved = record_.key_saved](api::BackupKeys& keys) { keys.saved = keys.saved || saved; },
         [](const api::Context& c) -> api::Outcome { return api::write_empty(c.state.index()); }
     )));
-    const std::string id = backup_id_at(started);
+    const std::string id = api::cluster_backup_id(started);
     const std::size_t volumes = back_up_volumes(id);
+    // The volumes may have taken hours.
+    NL_TRY_VOID(check_store(config));
     NL_TRY(BackupManifest manifest, back_up_state(archive, id));
     manifest.store_volume = config.volume;
     NL_TRY(const std::size_t images, back_up_images(archive, manifest));
@@ -186,6 +184,23 @@ Result<void> BackupRun::back_up(WallTime started) {
         ids.end()
     );
     return {};
+}
+
+Result<void> BackupRun::check_store(const api::OutputStoreConfig& config) {
+    const auto directory = parts_.images.volumes.find(config.volume);
+    const api::Context now = context();
+    if (directory == parts_.images.volumes.end() || !now.state) {
+        return {};
+    }
+    NL_TRY(const api::StoreIdentity identity, api::store_identity(now));
+    const auto seen = observe_store(directory->second, identity, StoreUse::BackUp);
+    NL_TRY_VOID(execute(api::record_store_observation(
+        api::kLeaderObserver,
+        seen,
+        now,
+        [](const api::Context& c) -> api::Outcome { return api::write_empty(c.state.index()); }
+    )));
+    return require_own_store(seen, identity);
 }
 
 std::size_t BackupRun::back_up_volumes(const std::string& id) {

@@ -28,6 +28,8 @@ public:
 
 private:
     Result<void> back_up(WallTime started);
+    /// Fails if the store is a directory, and not the one that the cluster has used.
+    Result<void> check_store(const api::OutputStoreConfig& config);
     /// Returns the number of volumes that were backed up.
     std::size_t back_up_volumes(const std::string& id);
     Result<void> back_up_volume(const server::BackupVolume& volume, const std::string& id);

@@ -1,18 +1,25 @@
 #include "agent/backups/backup_upkeep_loop.h"
 
+#include "agent/backups/store_mark.h"
 #include "agent/http/buffered_response.h"
 #include "api/backups/backup_upkeep.h"
+#include "api/backups/store_identity.h"
+#include "api/handling/writing.h"
 #include "io/clock.h"
 #include "io/log.h"
+
+#include <thread>
 
 namespace nl::agent {
 namespace {
 
 constexpr Duration kUpkeepInterval = seconds(1);
+constexpr Duration kStoreWatchInterval = seconds(5);
 
 }  // namespace
 
-BackupUpkeepLoop::BackupUpkeepLoop(ApiPump& pump) : pump_(pump) {
+BackupUpkeepLoop::BackupUpkeepLoop(ApiPump& pump, StringMap host_volumes)
+    : pump_(pump), host_volumes_(std::move(host_volumes)) {
     loop_.start();
     loop_.must_post([this] { tick(); });
 }
@@ -25,6 +32,7 @@ void BackupUpkeepLoop::tick() {
     if (pump_.backend().leader().self && *writes_ == 0) {
         look_after_volumes();
     }
+    watch_store();
     static_cast<void>(loop_.run_at(io::now() + kUpkeepInterval, [this] { tick(); }));
 }
 
@@ -36,20 +44,65 @@ void BackupUpkeepLoop::look_after_volumes() {
             return;
         }
         if (auto write = api::next_backup_upkeep(volume, context)) {
-            ++*writes_;
-            const auto finish = [writes = writes_, name = volume.name](const api::Response& reply) {
-                if (reply.status != 200) {
-                    io::log_warn(
-                        "server", "cannot maintain the backups of {}: {}", name, reply.body
-                    );
-                }
-                --*writes;
-            };
-            pump_.carry_out(
-                std::move(*write), {.sink = std::make_shared<BufferedResponse>(finish)}
-            );
+            carry_out(volume.name, std::move(*write));
         }
     }
+}
+
+void BackupUpkeepLoop::carry_out(const std::string& subject, api::Outcome write) {
+    ++*writes_;
+    const auto finish = [writes = writes_, subject](const api::Response& reply) {
+        if (reply.status != 200) {
+            io::log_warn("server", "cannot maintain the backups of {}: {}", subject, reply.body);
+        }
+        --*writes;
+    };
+    pump_.carry_out(std::move(write), {.sink = std::make_shared<BufferedResponse>(finish)});
+}
+
+void BackupUpkeepLoop::watch_store() {
+    ApiBackend& backend = pump_.backend();
+    const api::Context context = backend.context();
+    const bool is_leader = backend.leader().self && context.state;
+    const auto record = [&](const api::StoreObservation& seen) {
+        const auto done = [](const api::Context& c) -> api::Outcome {
+            return api::write_empty(c.state.index());
+        };
+        if (is_leader) {
+            carry_out(
+                "the store",
+                api::record_store_observation(api::kLeaderObserver, seen, context, done)
+            );
+        }
+    };
+    if (observation_.valid()) {
+        if (observation_.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
+            record(observation_.get());
+        }
+        return;
+    }
+    if (!is_leader || io::now() < next_observation_) {
+        return;
+    }
+    next_observation_ = io::now() + kStoreWatchInterval;
+    const auto store = api::output_store(context);
+    const auto identity = api::store_identity(context);
+    if (!store || !identity || identity->new_mark.empty()) {
+        return;
+    }
+    const auto directory = host_volumes_.find(store->volume);
+    if (directory == host_volumes_.end()) {
+        // This clears what an earlier leader has found.
+        record({.configuration = identity->new_mark});
+        return;
+    }
+    std::packaged_task<api::StoreObservation()> observe([path = directory->second,
+                                                         wanted = *identity] {
+        return observe_store(path, wanted, StoreUse::Watch);
+    });
+    observation_ = observe.get_future();
+    // A share whose server is down can block forever, which must not keep the agent from stopping.
+    std::thread(std::move(observe)).detach();
 }
 
 }  // namespace nl::agent

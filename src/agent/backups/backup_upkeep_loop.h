@@ -2,16 +2,19 @@
 // Runs api/backups/backup_upkeep.h on the leader, on a dedicated thread.
 
 #include "agent/http/api_pump.h"
+#include "api/backups/task_facts.h"
 #include "io/loop.h"
 
 #include <atomic>
+#include <future>
 #include <memory>
 
 namespace nl::agent {
 
 class BackupUpkeepLoop {
 public:
-    explicit BackupUpkeepLoop(ApiPump& pump);
+    /// `host_volumes` has the paths of this machine's static host volumes, by name.
+    BackupUpkeepLoop(ApiPump& pump, StringMap host_volumes);
     ~BackupUpkeepLoop();
     BackupUpkeepLoop(const BackupUpkeepLoop&) = delete;
     BackupUpkeepLoop& operator=(const BackupUpkeepLoop&) = delete;
@@ -19,8 +22,15 @@ public:
 private:
     void tick();
     void look_after_volumes();
+    /// Notices when a directory store disappears or returns between backups.
+    void watch_store();
+    void carry_out(const std::string& subject, api::Outcome write);
 
     ApiPump& pump_;
+    StringMap host_volumes_;
+    /// Valid while the store's directory is being read.
+    std::future<api::StoreObservation> observation_;
+    Instant next_observation_;
     /// The number of writes in flight. Their callbacks may outlive this object.
     std::shared_ptr<std::atomic<int>> writes_ = std::make_shared<std::atomic<int>>(0);
     io::EventLoop loop_{{.name = "backup-upkeep"}};

@@ -3,6 +3,7 @@
 #include "api/backups/backup_status.h"
 #include "api/backups/backup_upkeep.h"
 #include "api/backups/cluster_backup.h"
+#include "api/backups/store_identity.h"
 #include "model/host_volume.h"
 #include "server/verdicts/evidence.h"
 
@@ -82,6 +83,9 @@ std::string skipped_test_problem(
 
 std::vector<server::Condition> backup_conditions(const Context& context) {
     std::vector<server::Condition> out;
+    if (auto wrong_store = wrong_store_condition(context)) {
+        out.push_back(std::move(*wrong_store));
+    }
     if (const auto record = cluster_backup_record(context); record && !record->problems.empty()) {
         out.push_back(server::make_condition(
             server::ConditionKind::BackupFailed,

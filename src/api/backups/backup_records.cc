@@ -54,6 +54,19 @@ Result<ArchiveRecords> archive_records(const Context& context, const std::string
     return wire::from_json<ArchiveRecords>(json);
 }
 
+std::vector<std::string> recorded_repositories(const Context& context) {
+    std::vector<std::string> out;
+    for (const state::VariableRow& row :
+         context.state.variables(kStoreNamespace, kBackupRecordsPath)) {
+        std::string name = row.meta.path.substr(std::string_view(kBackupRecordsPath).size());
+        // Other records start with an underscore, which no namespace does.
+        if (!name.starts_with('_')) {
+            out.push_back(std::move(name));
+        }
+    }
+    return out;
+}
+
 Outcome change_backup_keys(
     const Context& context, std::function<void(BackupKeys&)> change, AfterBackupWrite then
 ) {

@@ -143,6 +143,9 @@ Result<BackupKeys> backup_keys(const Context& context);
 Result<BackupRecord> backup_record(const Context& context, const std::string& repository);
 Result<ArchiveRecords> archive_records(const Context& context, const std::string& repository);
 
+/// Returns the names of the repositories that have a record.
+std::vector<std::string> recorded_repositories(const Context& context);
+
 using AfterBackupWrite = std::function<Outcome(const Context&)>;
 /// These functions apply `change` to the latest value, store the result, and call `then`. A key is
 /// generated if the cluster would otherwise have none.

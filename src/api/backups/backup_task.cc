@@ -5,6 +5,8 @@
 #include "api/backups/check_settings.h"
 #include "api/backups/cluster_backup.h"
 #include "api/backups/probe_name.h"
+#include "api/backups/restore_facts.h"
+#include "api/backups/store_identity.h"
 #include "api/handling/access.h"
 #include "api/handling/params.h"
 #include "api/handling/writing.h"
@@ -20,6 +22,7 @@
 #include "state/commands/records.h"
 #include "state/features.h"
 #include "wire/json.h"
+#include "wire/value_json.h"
 
 #include <algorithm>
 #include <utility>
@@ -343,6 +346,7 @@ Result<void> permit_volume(
     const BackupSeries& series = record.series[is_other ? order.backup_id : volume.series];
     out.continues = series.continues;
     out.size_bytes = series.size_bytes;
+    out.archives = is_archived(context, volume);
     if (order.action != model::kBackUp) {
         NL_TRY_VOID(check_can_unpack(record, order, node));
     }
@@ -357,7 +361,6 @@ Result<void> permit_volume(
         return check_can_replay(record, order, node, context);
     }
     out.database = backup_database(context, volume, order.plan);
-    out.archives = is_archived(context, volume);
     if (order.action == model::kTestRestore) {
         return {};
     }
@@ -413,6 +416,19 @@ Result<void> permit_archiver(
     return permit_store(task, node, context, out);
 }
 
+Result<PermitFacts> permit_facts(const BackupTask& task, const Context& context) {
+    const model::BackupOrder& order = task.order;
+    const std::string repository =
+        backup_repository_name(task.alloc.namespace_(), order.from_type, order.from_name);
+    PermitFacts out;
+    NL_TRY(out.store, store_identity(context, repository));
+    if (const auto volume = volume_of_task(task, context);
+        volume && order.action == model::kRestoreBackup) {
+        NL_TRY(out.restore, restore_facts(*volume, order, context));
+    }
+    return out;
+}
+
 Outcome give_backup_permit(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const BackupTask task, calling_backup_task(request, context));
     const model::Node* node = context.state.node(task.alloc.node_id());
@@ -443,7 +459,8 @@ Outcome give_backup_permit(const Request& request, const PathValues&, const Cont
             out.archives = is_archived(context, volumes.front());
         }
     }
-    return json_response(wire::to_json(out));
+    NL_TRY(const PermitFacts facts, permit_facts(task, context));
+    return json_response(wire::write_json(with_facts(wire::to_value(out), wire::to_value(facts))));
 }
 
 // ---- commands
@@ -633,34 +650,32 @@ Outcome handle_archive_report(
     );
 }
 
-Outcome handle_backup_report(const Request& request, const PathValues&, const Context& context) {
-    NL_TRY(const BackupTask task, calling_backup_task(request, context));
-    NL_TRY(auto report, wire::from_json<model::BackupReport>(request.body));
-    if (const auto volume = volume_of_task(task, context); volume && report.series.empty()) {
-        report.series = volume->series;  // The task failed before fetching its credentials.
-    }
-    const std::string repository =
-        backup_repository_name(task.alloc.namespace_(), task.order.from_type, task.order.from_name);
-    if (task.order.action == model::kArchiveWal) {
+/// `started` is the time at which the task's allocation was created.
+Outcome store_backup_report(
+    const std::string& ns,
+    const model::BackupOrder& order,
+    WallTime started,
+    const model::BackupReport& report,
+    const Context& context
+) {
+    const std::string repository = backup_repository_name(ns, order.from_type, order.from_name);
+    if (order.action == model::kArchiveWal) {
         return handle_archive_report(repository, report, context);
     }
     NL_TRY(const BackupRecord known, backup_record(context, repository));
-    if (task.order.action != model::kBackUp && task.order.action != model::kTestRestore &&
-        !report.listed && known.backups.empty()) {
+    if (order.action != model::kBackUp && order.action != model::kTestRestore && !report.listed &&
+        known.backups.empty()) {
         return json_response("{}");  // A mistyped name leaves no record.
     }
     return change_backup_record(
         context,
         repository,
-        [order = task.order,
-         report,
-         started = WallTime{task.alloc.create_time()},
-         now = context.wall](BackupRecord& record) {
+        [order, report, started, now = context.wall](BackupRecord& record) {
             record_backup_report(record, order, report, started, now);
         },
-        [ns = std::string(task.alloc.namespace_()),
+        [ns,
          id = report.series,
-         is_restored = task.order.action == model::kRestoreBackup &&
+         is_restored = order.action == model::kRestoreBackup &&
                        report.error.empty()](const Context& c) -> Outcome {
             if (is_restored) {
                 return open_restored_volume(ns, id, c);
@@ -668,6 +683,22 @@ Outcome handle_backup_report(const Request& request, const PathValues&, const Co
             return json_response("{}");
         }
     );
+}
+
+Outcome handle_backup_report(const Request& request, const PathValues&, const Context& context) {
+    NL_TRY(const BackupTask task, calling_backup_task(request, context));
+    NL_TRY(auto report, wire::from_json<model::BackupReport>(request.body));
+    NL_TRY(const auto facts, wire::from_json<ReportFacts>(request.body));
+    if (const auto volume = volume_of_task(task, context); volume && report.series.empty()) {
+        report.series = volume->series;  // The task failed before fetching its credentials.
+    }
+    const auto store_report = [ns = std::string(task.alloc.namespace_()),
+                               order = task.order,
+                               started = WallTime{task.alloc.create_time()},
+                               report](const Context& c) {
+        return store_backup_report(ns, order, started, report, c);
+    };
+    return record_store_observation(task.alloc.node_id().str(), facts.store, context, store_report);
 }
 
 constexpr Route kBackupTaskRoutes[] = {

@@ -1,5 +1,6 @@
 #include "api/backups/cluster_backup.h"
 
+#include "api/backups/uncovered_mounts.h"
 #include "api/cluster/cluster_ca.h"
 #include "api/cluster/internal_record.h"
 #include "api/handling/body.h"
@@ -59,12 +60,12 @@ Result<server::Launches> launches_of_plan(const ClusterBackupPlan& plan, const C
     return server::Launches::of(periodic, context.agent->zones.get());
 }
 
-Outcome cluster_backup_status(const Context& context) {
+Result<Value::Map> cluster_backup_fields(const Context& context) {
     NL_TRY(const ClusterBackupRecord record, cluster_backup_record(context));
     const auto list = [](const std::vector<std::string>& all) {
         return Value::List(all.begin(), all.end());
     };
-    return json_response(wire::write_json(Value::Map{
+    return Value::Map{
         {"Schedule", record.plan.schedule},
         {"TimeZone", record.plan.time_zone},
         {"Keep", record.plan.keep},
@@ -76,7 +77,12 @@ Outcome cluster_backup_status(const Context& context) {
         {"Backups", list(record.backups)},
         {"Summary", record.summary},
         {"Problems", list(record.problems)}
-    }));
+    };
+}
+
+Outcome cluster_backup_status(const Context& context) {
+    NL_TRY(const Value::Map fields, cluster_backup_fields(context));
+    return json_response(wire::write_json(fields));
 }
 
 Outcome write_cluster_backup(
@@ -100,7 +106,10 @@ Outcome write_cluster_backup(
 }
 
 Outcome get_cluster_backup(const Request&, const PathValues&, const Context& context) {
-    return cluster_backup_status(context);
+    NL_TRY(const ClusterBackupRecord record, cluster_backup_record(context));
+    NL_TRY(Value::Map fields, cluster_backup_fields(context));
+    fields["UncoveredMounts"] = uncovered_mounts(record.plan.exclude, context);
+    return json_response(wire::write_json(fields));
 }
 
 Outcome request_cluster_backup(const Request&, const PathValues&, const Context& context) {
@@ -178,6 +187,12 @@ constexpr Route kClusterBackupRoutes[] = {
 };
 
 }  // namespace
+
+std::string cluster_backup_id(WallTime time) {
+    std::string id = to_rfc3339(WallTime{time.unix_ns - time.unix_ns % seconds(1).ns});
+    std::erase_if(id, [](char c) { return c == '-' || c == ':'; });
+    return id;
+}
 
 Result<ClusterBackupRecord> cluster_backup_record(const Context& context) {
     if (!context.agent->authority) {

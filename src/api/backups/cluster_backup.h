@@ -55,6 +55,9 @@ struct ClusterBackupRecord {
     )
 };
 
+/// Returns an ID such as "20270131T030000Z", which sorts by time.
+std::string cluster_backup_id(WallTime time);
+
 /// Returns an empty record if there is none. Errors: InvalidArgument without `managed_tls`;
 /// Unavailable.
 Result<ClusterBackupRecord> cluster_backup_record(const Context& context);

@@ -642,7 +642,8 @@ void add_backup_commands(Registry& registry) {
         .bool_flag(
             "force",
             "Restore although the old node's database still writes, which stops it, or although "
-            "the restored one accepts no login or has no room next to the old files."
+            "the restored one lacks transactions, accepts no login or has no room next to the old "
+            "files."
         )
         .text_flag("backup", "The ID of a backup or a volume, as shown by `volume backup -list`.")
         .text_flag(

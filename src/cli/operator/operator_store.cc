@@ -148,7 +148,7 @@ void add_operator_store_commands(Registry& registry) {
             "other than Amazon. An S3 store is then tested, and the exit code is 1 if it does not "
             "work. Data in the previous storage is not migrated, and the cluster no "
             "longer reads it. The first store of an installed cluster also schedules cluster "
-            "backups."
+            "backups. Applying the file again accepts an empty or different directory as the store."
         )
         .example("operator store apply store.hcl");
 

@@ -415,7 +415,8 @@ OperationStep OperationMachine::end_restore(
         add_operation_message(
             op_,
             {.text = fmt::format(
-                 "The volume \"{}\" was not restored: {}. To try again: {}",
+                 "The volume \"{}\" was not restored: {}. Follow the advice above, or remove the "
+                 "cause and try again: {}",
                  volume.original.name,
                  error.empty() ? "the restore was cancelled" : error,
                  restore_command(volume.original, op_.target_name)

@@ -10,7 +10,6 @@ import threading
 from pathlib import Path
 
 import pytest
-from backup_support import TIMEOUT
 from compose_database import AMPLE_MEGABYTES, LAYOUTS, ROLES, SETTING, SETTINGS, VOLUME, DatabaseMachine, Shop
 from harness import BINARY, POLL, earlier_release, until
 from postgres_support import IS_USABLE
@@ -31,7 +30,7 @@ def test_the_backup_and_archive_of_an_earlier_release(commit, settings):
         machine = DatabaseMachine(shop, earlier_release(commit)).install_server().deploy().archive()
         machine.sql("alter system set work_mem = '5MB'", "insert into orders (note) values ('only in the archive')")
         machine.nomad("job", "stop", "-detach", "shop")
-        until("the archiver's last upload", lambda: all(one["ClientStatus"] != "running" for one in machine.get("/v1/allocations")), TIMEOUT)
+        machine.wait_stopped()
         machine.upgrade()
         said = machine.restore_in_place()
         assert CHECKED in said and "takes them back: work_mem." in said and "are kept" not in said, said
@@ -57,25 +56,75 @@ def repeating(action):
 
 
 def on_second_machine(shop):
-    """Returns the server, and the node that has the archived database."""
+    """Returns the server, and the node that has the database."""
     server = DatabaseMachine(shop).install_server()
     node = DatabaseMachine(shop).install(*server.invite())
     until("the nodes", lambda: len(server.ready_nodes()) == 2)
     server.nomad("node", "eligibility", "-disable", "-self")
     server.deploy(node).nomad("node", "eligibility", "-enable", "-self")
-    return server.archive(), node
+    return server, node
 
 
 class RandomHistory:
-    """Changes, backs up and restores a database, and remembers what it held after each step."""
+    """Changes, backs up and restores a database, and remembers what it held after each step.
+
+    Every confirmed row must stay recoverable, unless the user has agreed to lose it with -keep, -force or a file copy's restore.
+    """
 
     def __init__(self, rng, server, host):
         self.rng, self.server, self.host, self.moments = rng, server, host, []
 
     def run(self, count):
-        for step in [self.write, *self.rng.choices([self.write, self.back_up, self.go_back], [6, 1, 2], k=count)]:
+        steps = [self.write, self.back_up, self.go_back, self.restore_from_full_store, self.lose_the_share]
+        for step in [self.write, *self.rng.choices(steps, [6, 1, 2, 2, 1], k=count)]:
+            print(step.__name__)
             step()
-            self.moments.append({"contents": self.host.sql(CONTENTS), "time": self.host.sql("select now()"), "may_be_gone": False})
+            self.remember()
+
+    def remember(self):
+        self.moments.append({"contents": self.host.sql(CONTENTS), "time": self.host.sql("select now()"), "may_be_gone": False})
+        return self.moments[-1]
+
+    def copy_files(self, before, restores):
+        """Before the database has base backups, a full disk spoils a file copy. The copy before it is then restored, perhaps repeatedly."""
+        backup = ("volume", "backup", "-keep", 1, *(["-before", "psql -U app -c checkpoint"] if before else []), VOLUME)
+        contents = self.host.sql("insert into orders default values", CONTENTS)
+        self.server.nomad(*backup)
+        good = self.server.status()["LastBackupID"]
+        with self.host.spoiled_copies():
+            assert "is inconsistent" in self.server.nomad(*backup, code=int(not before))
+        self.server.nomad("job", "stop", "-detach", "shop")
+        said = "".join(self.server.nomad("volume", "restore", "-replace", "-backup", good, VOLUME) for _ in range(restores))
+        self.server.nomad("job", "start", "-detach", "shop")
+        self.host.wait_database()
+        kept = re.findall(r"rm -r '(.*)'", said)
+        assert self.host.sql(CONTENTS) == contents and len(kept) == 1, said
+        assert kept[0] in self.host.nomad("doctor", code=None)
+        shutil.rmtree(kept[0])
+
+    def restore_from_full_store(self):
+        """Each restore has rows that only the volume holds. The rows that the last one leaves out come back once the store has room."""
+        with self.host.cluster.full_store():
+            for _ in range(self.rng.choice([1, 2])):
+                self.write()
+                earlier = self.remember()
+                self.write()
+                latest = self.remember()
+                wanted, flags = self.rng.choice([(earlier, ["-time", earlier["time"]]), (latest, [])])
+                said = self.server.restore_in_place(*flags, host=self.host)
+                assert self.host.sql(CONTENTS) == wanted["contents"], said
+        self.server.wait_archived()
+        assert not list(self.host.disk.glob("*/host_volumes/*/pgsql_tmp.before-restore/*"))
+        if wanted is not latest:
+            self.go_back(latest)
+
+    def lose_the_share(self):
+        with self.host.unmounted_store():
+            self.write()
+            assert "operator store apply" in self.server.nomad("volume", "backup", VOLUME, code=1)
+            until("the archiver's report", lambda: "WAL archiving fails" in self.server.status()["Problem"])
+        self.server.wait_archived()
+        self.server.nomad("volume", "backup", VOLUME)
 
     def write(self):
         self.host.sql(self.rng.choice([
@@ -90,8 +139,8 @@ class RandomHistory:
         for moment in self.moments if keep else []:
             moment["may_be_gone"] = True
 
-    def go_back(self):
-        moment, before = self.rng.choice(self.moments), self.host.sql(CONTENTS)
+    def go_back(self, moment=None):
+        moment, before = moment or self.rng.choice(self.moments), self.host.sql(CONTENTS)
         said = self.server.restore_in_place("-time", moment["time"], code=None, host=self.host)
         assert CHECKED in said or moment["may_be_gone"], said
         assert self.host.sql(CONTENTS) == (moment["contents"] if CHECKED in said else before), said
@@ -120,10 +169,15 @@ def test_every_restore_gives_what_the_database_held_at_its_time(seed):
     keys = rng.choice([{}, {"user": "999:999"}]) | rng.choice([{}, {}, {"mem_reservation": "16m"}])
     is_tight = rng.random() < 0.4
     command = rng.choice(["volume restore -replace", "volume restore -to", "node remove -yes -restore-to", "install -restore"])
-    print(f"{seed=} {layout=} {role=} {settings=} {keys=} {is_tight=} {command=}")
+    copies = rng.choice([None, {"before": rng.random() < 0.6, "restores": rng.choice([1, 2])}])
+    print(f"{seed=} {layout=} {role=} {settings=} {keys=} {is_tight=} {command=} {copies=}")
     with Shop(LAYOUTS[layout], ROLES[role], SETTINGS[settings], keys) as shop:
-        server, host = on_second_machine(shop) if command.endswith("-to") else [DatabaseMachine(shop).install_server().deploy().archive()] * 2
-        RandomHistory(rng, server, host).run(int(os.environ.get("NL_RESTORE_STEPS", "20")))
+        server, host = on_second_machine(shop) if command.endswith("-to") else [DatabaseMachine(shop).install_server().deploy()] * 2
+        history = RandomHistory(rng, server, host)
+        if copies:
+            history.copy_files(**copies)
+        server.archive()
+        history.run(int(os.environ.get("NL_RESTORE_STEPS", "20")))
         # A file that is mounted writable is a second volume, which only the cluster's backup has.
         if command == "install -restore" or settings == "config_file":
             server.nomad("cluster", "backup")
@@ -183,7 +237,10 @@ def test_a_check_that_cannot_run_blocks_nothing_and_keeps_the_old_files():
 def test_the_check_ignores_the_jobs_timeouts_but_not_a_broken_setting_of_the_backup():
     with Shop(LAYOUTS["root"], ROLES[".env"], {"command": ["-c", SETTING, "-c", "transaction_timeout=1h"]}) as shop:
         machine = DatabaseMachine(shop).install_server().deploy().archive()
+        machine.sql("alter database app set statement_timeout = 1", "alter database app set default_transaction_read_only = on")
+        machine.wait_archived()
         machine.nomad("volume", "backup", "-test", "-check", 'test "$(psql -XAt -d postgres -c "show transaction_timeout")" = 0', VOLUME)
+        machine.run("docker", "exec", machine.container(), "psql", "-U", "app", "postgres", "-c", "alter database app reset all")
         machine.sql("alter system set shared_preload_libraries = 'a,b'")
         machine.nomad("volume", "backup", VOLUME)
         machine.sql("alter system reset shared_preload_libraries", "insert into orders default values")
@@ -204,6 +261,7 @@ def break_image(machine):
 def test_an_unchecked_restore_succeeds_only_if_its_job_starts(can_start):
     with Shop(*ORDINARY) as shop:
         server, node = on_second_machine(shop)
+        server.archive()
         node.halt()
         until("the node to be down", lambda: server.ready_nodes() == [server.name])
         if can_start:

@@ -1,0 +1,87 @@
+#include "agent/backups/store_mark.h"
+
+#include "drivers/outputs/output_store.h"
+#include "io/files.h"
+
+#include <algorithm>
+
+namespace nl::agent {
+namespace {
+
+enum class Presence : unsigned char { Absent, Unknown, Present };
+
+/// `pattern` is as in api::StoreIdentity::known_backups.
+Presence find_known_backup(const std::string& directory, std::string_view pattern) {
+    const auto names = io::list_directory(directory);
+    if (!names) {
+        // A server that does not run as root cannot read restic's directories.
+        return names.error().code == ErrorCode::PermissionDenied ? Presence::Unknown
+                                                                 : Presence::Absent;
+    }
+    const std::string_view first = pattern.substr(0, pattern.find('/'));
+    Presence out = Presence::Absent;
+    for (const std::string& name : *names) {
+        const bool matches = first.ends_with('*')
+                                 ? name.starts_with(first.substr(0, first.size() - 1))
+                                 : name == first;
+        if (matches && first == pattern) {
+            return Presence::Present;
+        }
+        if (matches) {
+            out = std::max(
+                out, find_known_backup(directory + "/" + name, pattern.substr(first.size() + 1))
+            );
+        }
+    }
+    return out;
+}
+
+}  // namespace
+
+api::StoreObservation observe_store(
+    const std::string& path, const api::StoreIdentity& identity, StoreUse use
+) {
+    if (path.empty() || identity.new_mark.empty()) {
+        return {};
+    }
+    api::StoreObservation out{.configuration = identity.new_mark};
+    for (const std::string& mark : {identity.mark, identity.new_mark}) {
+        if (!mark.empty() && io::exists(path + "/" + mark)) {
+            out.mark = mark;
+            return out;
+        }
+    }
+    Presence backups = Presence::Absent;
+    for (const std::string& pattern : identity.known_backups) {
+        if (backups != Presence::Present) {
+            backups = std::max(backups, find_known_backup(path, pattern));
+        }
+    }
+    if (backups == Presence::Absent && !identity.accepts_any) {
+        out.wrong_path = path;
+        return out;
+    }
+    const bool marks = identity.accepts_any ? use == StoreUse::BackUp
+                                            : backups == Presence::Present && use != StoreUse::Read;
+    // A store that cannot take the mark is still recognized by its backups.
+    if (marks && drivers::open_output_directory(path, {})->put(identity.new_mark, "")) {
+        out.mark = identity.new_mark;
+    }
+    return out;
+}
+
+Result<void> require_own_store(
+    const api::StoreObservation& seen, const api::StoreIdentity& identity
+) {
+    if (seen.wrong_path.empty()) {
+        return {};
+    }
+    return fail(
+        ErrorCode::FailedPrecondition,
+        "the directory {} is empty, or is not the store that this cluster has used. {}",
+        seen.wrong_path,
+        identity.advice
+    );
+}
+
+}  // namespace nl::agent

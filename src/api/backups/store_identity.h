@@ -1,0 +1,31 @@
+#pragma once
+// Remembers which directory is the cluster's store, and which machines see another one in its
+// place. The machines do the comparison (agent/backups/store_mark.h).
+
+#include "api/backups/backup_records.h"
+#include "api/backups/task_facts.h"
+#include "server/verdicts/condition.h"
+
+#include <optional>
+
+namespace nl::api {
+
+/// Stands for the leader where a node's ID is expected.
+inline constexpr const char* kLeaderObserver = "leader";
+
+/// Returns an empty identity unless the store is a directory. `repository` is the one that the
+/// caller will use, if any. Errors: Unavailable.
+Result<StoreIdentity> store_identity(const Context& context, const std::string& repository = "");
+
+/// Records what the node `observer` has found, unless that is known or outdated, and calls `then`.
+Outcome record_store_observation(
+    const std::string& observer,
+    const StoreObservation& seen,
+    const Context& context,
+    AfterBackupWrite then
+);
+
+/// Returns a condition while a machine finds a directory that is not the store.
+std::optional<server::Condition> wrong_store_condition(const Context& context);
+
+}  // namespace nl::api

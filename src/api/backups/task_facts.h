@@ -1,0 +1,85 @@
+#pragma once
+// Members that accompany a model::BackupPermit or model::BackupReport in the same JSON object. An
+// agent that does not know them ignores them, and they are empty if it was the sender.
+
+#include "base/codec.h"
+#include "base/value.h"
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace nl::api {
+
+/// Tells a directory store from an empty mount point or another store. A mark is the name of an
+/// empty file in the store's root.
+struct StoreIdentity {
+    /// The mark of the store that the cluster has used, if any.
+    std::string mark{};
+    /// The mark for a store that lacks one. Each `operator store apply` changes it. If it is empty,
+    /// there is nothing to check.
+    std::string new_mark{};
+    /// True if the store has not been used since it was configured.
+    bool accepts_any{};
+    /// Paths of backups, any of which identifies a store without a mark. A component that ends in
+    /// `*` is a prefix.
+    std::vector<std::string> known_backups{};
+    /// What to do about a directory that is not the store, without a final period.
+    std::string advice{};
+    NL_FIELDS(
+        StoreIdentity, (1, mark), (2, new_mark), (3, accepts_any), (4, known_backups), (5, advice)
+    )
+};
+
+/// The result of comparing a directory with a StoreIdentity.
+struct StoreObservation {
+    /// The identity's new_mark; empty if nothing was compared.
+    std::string configuration{};
+    /// The directory's mark, if it is the store and has one.
+    std::string mark{};
+    /// The directory's path, if it is not the store.
+    std::string wrong_path{};
+    NL_FIELDS(StoreObservation, (1, configuration), (2, mark), (3, wrong_path))
+};
+
+/// What a restore cannot learn from the store.
+struct RestoreFacts {
+    /// For each series, the time before which all confirmed transactions were archived.
+    Map<std::int64_t> archived_until{};
+    /// The series whose WAL does not reach the store.
+    std::vector<std::string> failing_series{};
+    /// True if the volume takes the place of one on a lost node.
+    bool replaces_lost{};
+    /// True if backups that were reported as failed may be passed over.
+    bool skips_failed{};
+    /// True if the volume's schedule has a `before` command. Older backups do not record that.
+    bool has_before{};
+    NL_FIELDS(
+        RestoreFacts,
+        (1, archived_until),
+        (2, failing_series),
+        (3, replaces_lost),
+        (4, skips_failed),
+        (5, has_before)
+    )
+};
+
+struct PermitFacts {
+    StoreIdentity store{};
+    RestoreFacts restore{};
+    NL_FIELDS(PermitFacts, (1, store), (2, restore))
+};
+
+struct ReportFacts {
+    StoreObservation store{};
+    NL_FIELDS(ReportFacts, (1, store))
+};
+
+/// Returns an object with the members of two objects.
+inline Value with_facts(const Value& message, const Value& facts) {
+    ValueMap out = *message.as_map();
+    out.insert(facts.as_map()->begin(), facts.as_map()->end());
+    return out;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,48 @@
+#include "backup/restorability.h"
+
+namespace nl::backup {
+
+Restorability restorability(const ResticSnapshot& backup) {
+    if (backup.backup.consistency == model::kConsistentBackup) {
+        return Restorability::Consistent;
+    }
+    if (!backup.has_live_postgres) {
+        return Restorability::Unproven;
+    }
+    if (backup.has_dump) {
+        return Restorability::FromDump;
+    }
+    // An agent that did not check for changes did not report a failure either.
+    const bool was_accepted = backup.has_before || backup.backup.consistency.empty();
+    return was_accepted ? Restorability::ByHand : Restorability::Failed;
+}
+
+const ResticSnapshot* newest_consistent(
+    const std::vector<ResticSnapshot>& all, const std::string& series
+) {
+    const ResticSnapshot* out = nullptr;
+    for (const ResticSnapshot& one : all) {
+        if (one.backup.series == series && restorability(one) == Restorability::Consistent) {
+            out = &one;
+        }
+    }
+    return out;
+}
+
+const ResticSnapshot* fallback_for(
+    const std::vector<ResticSnapshot>& all, const ResticSnapshot& failed, WallTime newest
+) {
+    const ResticSnapshot* out = nullptr;
+    for (const ResticSnapshot& one : all) {
+        const bool is_same_volume =
+            one.backup.series == failed.backup.series || one.backup.id == failed.continues;
+        const bool is_in_range = one.backup.time < failed.backup.time &&
+                                 newest <= WallTime{one.backup.time} + kFallbackAgeMax;
+        if (is_same_volume && is_in_range && restorability(one) != Restorability::Failed) {
+            out = &one;
+        }
+    }
+    return out;
+}
+
+}  // namespace nl::backup

@@ -1,0 +1,51 @@
+#include "backup/restore_advice.h"
+
+#include "backup/restorability.h"
+#include "server/verdicts/evidence.h"
+
+namespace nl::backup {
+namespace {
+
+/// Returns the command that repeats the session's restore with `flags`.
+std::string repeated_restore(const BackupSession& session, const std::string& flags) {
+    using server::verdicts::quote_hint_argument;
+    const model::BackupOrder& order = session.permit.order;
+    std::string out = "nomad-lite volume restore";
+    const StringMap& environment = session.host.environment;
+    if (const auto ns = environment.find("NOMAD_NAMESPACE");
+        ns != environment.end() && ns->second != "default") {
+        out += " -namespace=" + quote_hint_argument(ns->second);
+    }
+    const std::string node = quote_hint_argument(session.permit.node);
+    if (session.facts.restore.replaces_lost) {
+        out += " -to " + node;
+    } else {
+        out += order.type == "host" ? " -replace -node " + node : " -replace -type csi";
+    }
+    out += order.from_name == order.name ? "" : " -from " + quote_hint_argument(order.from_name);
+    out += order.from_type == order.type ? "" : " -from-type " + order.from_type;
+    return fmt::format("{} {} {}", out, flags, quote_hint_argument(order.name));
+}
+
+}  // namespace
+
+void print_restore_choices(
+    const BackupSession& session,
+    const std::vector<ResticSnapshot>& all,
+    const model::VolumeBackup& refused
+) {
+    if (const ResticSnapshot* good = newest_consistent(all, refused.series)) {
+        session.host.line(
+            "To restore the consistent backup of {}:\n    {}",
+            session.host.time(WallTime{good->backup.time}),
+            repeated_restore(session, "-backup " + good->backup.id)
+        );
+    }
+    session.host.line(
+        "To restore the files of {}, which may be corrupt:\n    {}",
+        session.host.time(WallTime{refused.time}),
+        repeated_restore(session, "-as-is -backup " + refused.id)
+    );
+}
+
+}  // namespace nl::backup

@@ -1,0 +1,70 @@
+"""Backups go only to the directory that the cluster knows as its store."""
+
+import re
+import shutil
+
+import pytest
+from backup_support import backup_agent, shell
+from driver_support import wait_driver
+from harness import BINARY, Cluster, earlier_release, until
+from private_network import long_test
+
+pytestmark = pytest.mark.skipif(not shutil.which("restic"), reason="needs restic")
+
+BACK_UP = "nomad-lite volume backup files"
+
+
+def with_first_backup(cluster, folder):
+    agent = backup_agent(cluster, shared=folder / "store", files=folder / "files")
+    (folder / "files/orders").write_text("monday")
+    shell(agent, BACK_UP)
+    return agent
+
+
+def unmount(folder):
+    (folder / "store").rename(folder / "share")
+    # Outputs and images are written whatever the directory is.
+    (folder / "store/.images").mkdir(parents=True)
+
+
+def advice(agent):
+    return [one["Verdict"]["Help"] for one in agent.api().get("/v1/overview")["Problems"] or [] if one["ID"] == "store"]
+
+
+def test_an_empty_mount_point_takes_no_backup_until_it_is_accepted(tmp_path):
+    with Cluster() as cluster:
+        agent = with_first_backup(cluster, tmp_path)
+        unmount(tmp_path)
+        assert "is not the store that this cluster has used" in shell(agent, BACK_UP, fails=True)
+        assert [one.name for one in (tmp_path / "store").iterdir()] == [".images"]
+        shell(agent, re.search("echo .*", advice(agent)[0])[0])
+        shell(agent, BACK_UP)
+        assert not advice(agent)
+
+        # The first store is now a different one.
+        (tmp_path / "store").rename(tmp_path / "second")
+        (tmp_path / "share").rename(tmp_path / "store")
+        shell(agent, BACK_UP, fails=True)
+        shell(agent, "nomad-lite volume restore -replace files")
+        shutil.rmtree(tmp_path / "store")
+        shutil.copytree(tmp_path / "second", tmp_path / "store")
+        until("the condition to end", lambda: not advice(agent))
+
+
+@long_test
+@pytest.mark.skipif(not earlier_release("fa9d3bb"), reason="NL_OLD_BINARY does not name fa9d3bb")
+def test_the_store_of_an_earlier_release_is_known_by_its_backups(tmp_path):
+    with Cluster(earlier_release("fa9d3bb")) as cluster:
+        agent = with_first_backup(cluster, tmp_path)
+        agent.terminate()
+        unmount(tmp_path)
+        agent.arguments[0] = BINARY
+        agent.start()
+        agent.api().wait_leader()
+        wait_driver(agent, "volume_backup")
+        until("the condition", lambda: advice(agent))
+        shell(agent, BACK_UP, fails=True)
+        shutil.rmtree(tmp_path / "store")
+        (tmp_path / "share").rename(tmp_path / "store")
+        shell(agent, BACK_UP)
+        until("the condition to end", lambda: not advice(agent))
