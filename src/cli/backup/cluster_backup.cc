@@ -1,5 +1,6 @@
 // `cluster backup` requests, schedules and shows backups of the whole cluster.
 #include "cli/backup/backup.h"
+#include "cli/backup/uncovered_mounts.h"
 #include "cli/requests/wait.h"
 
 namespace nl::cli {
@@ -52,6 +53,7 @@ Result<int> show_cluster_backups(Context& context, Api& api) {
         context.ui().section("Backups");
         context.ui().line(join(texts(status["Backups"].list()), "\n"));
     }
+    print_uncovered_mounts(context, status);
     warn_of_unsaved_recovery_key(context, status);
     return print_backup_problems(context, status);
 }
@@ -98,6 +100,7 @@ Result<int> back_up_cluster_now(Context& context, Api& api) {
     }
     if (const std::string summary = Doc(status)["Summary"].text(); !summary.empty()) {
         context.line("Wrote the backup {}", summary);
+        print_uncovered_mounts(context, status);
         warn_of_unsaved_recovery_key(context, status);
     }
     return print_backup_problems(context, status);

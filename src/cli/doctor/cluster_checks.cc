@@ -2,6 +2,8 @@
 
 #include "agent/config/addresses/addresses.h"
 #include "agent/managed_tls/cluster_calls.h"
+#include "cli/backup/uncovered_mounts.h"
+#include "cli/doctor/kept_files.h"
 #include "cli/doctor/port_probe.h"
 #include "cli/output/problem_view.h"
 #include "drivers/diagnosis/machine_checks.h"
@@ -37,6 +39,7 @@ public:
             check_servers();
             check_nodes();
             check_store();
+            check_backup_coverage();
             add_conditions();
             const Value network = get({"network"}).value_or(Value());
             for (const Doc problem : Doc(network)["Problems"].list()) {
@@ -191,6 +194,19 @@ private:
         }
     }
 
+    void check_backup_coverage() {
+        // Only an installed cluster has cluster backups.
+        const Value status = config_.managed_tls
+                                 ? get_or_skip({"cluster", "backup"}, "what backups cover")
+                                 : get({"cluster", "backup"}).value_or(Value());
+        if (Doc(status)["Schedule"].text().empty() && Doc(status)["Backups"].list().empty()) {
+            return;
+        }
+        for (const std::string& mount : describe_uncovered_mounts(status)) {
+            report_.problems.push_back({"not-backed-up", "No backup covers " + mount});
+        }
+    }
+
     void check_nodes() {
         const Value self = get({"agent", "self"}).value_or(Value());
         const std::string local = Doc(self)["stats"]["client"]["node_id"].text();
@@ -233,6 +249,9 @@ private:
                     0) {
                 report_.problems.push_back(std::move(problem));
             }
+        }
+        for (const auto& [name, volume] : Doc(node)["HostVolumes"].map()) {
+            check_kept_files(name, Doc(volume)["Path"].text(), report_);
         }
         for (const auto& [name, value] : Doc(node)["Drivers"].map()) {
             const Doc driver(value);

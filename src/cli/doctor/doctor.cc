@@ -8,6 +8,7 @@
 #include "agent/managed_tls/rejection.h"
 #include "agent/node/parts/problem_monitor.h"
 #include "cli/doctor/cluster_checks.h"
+#include "cli/doctor/kept_files.h"
 #include "cli/doctor/outdated_helpers.h"
 #include "cli/output/problem_view.h"
 #include "cli/requests/local_agent.h"
@@ -36,14 +37,16 @@ Result<drivers::MachineCheckOptions> machine_check_options(const agent::Config& 
         out.ports.clear();
         out.bridge_name.clear();
     }
+    const auto add = [&](auto setting, std::int64_t standard, const char* purpose) {
+        const std::int64_t port = agent::port_of(config, setting, standard);
+        out.ports.push_back({port, port, "tcp", purpose});
+    };
     if (config.server && config.server->enabled.value_or(false)) {
-        const auto add = [&](auto setting, std::int64_t standard, const char* purpose) {
-            const std::int64_t port = agent::port_of(config, setting, standard);
-            out.ports.push_back({port, port, "tcp", purpose});
-        };
         add(&agent::PortsConfig::http, agent::kHttpPort, "the API and web interface");
         add(&agent::PortsConfig::rpc, agent::kRpcPort, "nodes and servers");
         add(&agent::PortsConfig::serf, agent::kSerfPort, "joining servers");
+    } else if (out.runs_tasks) {
+        add(&agent::PortsConfig::http, agent::kHttpPort, "the servers' probes of this machine");
     }
     std::erase_if(out.ports, [](const drivers::RequiredPorts& ports) { return ports.first == 0; });
     std::ranges::sort(out.ports, {}, &drivers::RequiredPorts::first);
@@ -137,6 +140,7 @@ Result<void> diagnose(Context& context, DoctorReport& report) {
     check_this_machine(options, report);
     check_certificate_files(config, context.env().now(), report);
     const std::string data_dir = config.data_dir.value_or(root + install::kInstalledData);
+    check_kept_files(config, data_dir, report);
     if (const std::string fatal = agent::stored_fatal_error(data_dir);
         !fatal.empty() && !install::running_agent(data_dir)) {
         report.problems.push_back(

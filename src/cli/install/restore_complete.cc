@@ -2,6 +2,7 @@
 #include "agent/backups/backup_archive.h"
 #include "agent/backups/restore_files.h"
 #include "agent/config/features/managed_settings.h"
+#include "cli/backup/uncovered_mounts.h"
 #include "cli/install/local_server.h"
 #include "cli/install/restore.h"
 #include "cli/operations/follow_operation.h"
@@ -149,6 +150,12 @@ Result<void> print_steps_after_restore(
             join(others, ", ")
         );
     }
+    NL_TRY(const Value backups, api.get({"cluster", "backup"}));
+    print_uncovered_mounts(
+        context,
+        backups,
+        "These writable mounts were not in the backup, so their data was not restored:"
+    );
     return {};
 }
 

@@ -21,6 +21,9 @@ def test_blocked_ports_a_stopped_agent_and_a_wrong_clock_are_reported():
         start_other operator api -X GET /v1/status/leader
         eventually "prints 'other.*ready' nomad-lite node status"
         other nomad-lite doctor
+        other iptables -P INPUT DROP
+        prints 'dport 4646 -j ACCEPT' other nomad-lite doctor -local
+        other iptables -P INPUT ACCEPT
         other iptables -A INPUT -p tcp --dport 20000:32000 -j REJECT --reject-with icmp-host-prohibited
         prints 'ports of the node at 10.1.0.5 are unreachable' nomad-lite doctor
         iptables -A INPUT -i eth0 -p tcp --syn --dport 4647 -j REJECT --reject-with icmp-host-prohibited
