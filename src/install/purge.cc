@@ -8,6 +8,7 @@
 #include "install/agent_files.h"
 #include "install/first_config.h"
 #include "install/service_user.h"
+#include "install/task_processes.h"
 #include "io/files.h"
 
 #include <sys/mount.h>
@@ -16,50 +17,9 @@
 #include <filesystem>
 #include <ranges>
 #include <set>
-#include <sstream>
 
 namespace nl::install {
 namespace {
-
-struct MountEntry {
-    /// The mount's root within its filesystem, and its mount point.
-    std::string source;
-    std::string point;
-};
-
-std::vector<MountEntry> mounts_of(const std::string& process) {
-    std::istringstream lines(io::read_file("/proc/" + process + "/mountinfo").value_or(""));
-    std::vector<MountEntry> out;
-    for (std::string line; std::getline(lines, line);) {
-        std::string skipped;
-        MountEntry one;
-        std::istringstream(line) >> skipped >> skipped >> skipped >> one.source >> one.point;
-        out.push_back(std::move(one));
-    }
-    return out;
-}
-
-std::vector<std::string> mount_points_below(const std::string& directory) {
-    std::vector<std::string> out;
-    for (MountEntry& one : mounts_of("self")) {
-        if (one.point.starts_with(directory + "/")) {
-            out.push_back(std::move(one.point));
-        }
-    }
-    return out;
-}
-
-/// Returns strings that contain the allocation ID if the process is a task of any driver: its
-/// cgroups, its working directory and the source of its /alloc mount.
-std::string paths_of_process(const std::string& process) {
-    std::error_code ended;
-    std::string out = io::read_file("/proc/" + process + "/cgroup").value_or("") +
-                      std::filesystem::read_symlink("/proc/" + process + "/cwd", ended).string();
-    for (const MountEntry& one : mounts_of(process)) {
-        out += one.point == "/alloc" ? one.source : "";
-    }
-    return out;
-}
 
 /// Failures are ignored: what remains is harmless, and disappears at the next reboot.
 void remove_bridge_network(const std::string& bridge) {
@@ -152,32 +112,17 @@ std::vector<std::string> volumes_in_data(const Machine& machine, const agent::Co
 }
 
 Result<void> check_no_tasks(const Machine& machine) {
-    auto allocations = io::list_directory(machine.at(kInstalledData) + "/alloc")
-                           .value_or(std::vector<std::string>());
-    std::erase_if(allocations, [](const std::string& name) { return !Uuid::parse(name); });
-    if (allocations.empty()) {
+    NL_TRY(const auto running, task_processes(machine.at(kInstalledData) + "/alloc"));
+    if (running.empty()) {
         return {};
     }
-    NL_TRY(const auto entries, io::list_directory("/proc"));
-    for (const std::string& process : entries) {
-        if (process.find_first_not_of("0123456789") != std::string::npos) {
-            continue;
-        }
-        const std::string places = paths_of_process(process);
-        const auto used = std::ranges::find_if(allocations, [&](const std::string& id) {
-            return places.contains(id);
-        });
-        if (used != allocations.end()) {
-            return fail(
-                ErrorCode::Internal,
-                "tasks are still running on this node (process {} of allocation {}), so nothing "
-                "was removed: stop their jobs, or run `nomad-lite node drain -self -enable`",
-                process,
-                used->substr(0, 8)
-            );
-        }
-    }
-    return {};
+    return fail(
+        ErrorCode::Internal,
+        "tasks are still running on this node (process {} of allocation {}), so nothing "
+        "was removed: stop their jobs, or run `nomad-lite node drain -self -enable`",
+        running.front().pid,
+        running.front().allocation.substr(0, 8)
+    );
 }
 
 Result<void> purge(const Machine& machine, const agent::Config& config) {

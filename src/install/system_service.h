@@ -1,6 +1,6 @@
 #pragma once
-// Manages the agent as a systemd or OpenRC service. No operation on the service stops running
-// tasks.
+// Manages the agent as a systemd or OpenRC service. Stopping or restarting it stops no task,
+// unless the agent is configured to drain at shutdown.
 
 #include "install/machine.h"
 
