@@ -15,6 +15,7 @@
 #include <fmt/ranges.h>
 
 #include <charconv>
+#include <csignal>
 #include <filesystem>
 #include <utility>
 
@@ -153,7 +154,76 @@ Result<void> AgentRestart::check_feature_level() const {
     return {};
 }
 
+Value AgentRestart::own_node() const {
+    const auto agent = install::running_agent(data_dir_);
+    if (!agent || !install::is_node(*config_) || before_ != Health::Healthy) {
+        return {};
+    }
+    // A machine without a server has no token, but a node may read itself.
+    const std::string state = config_->client->state_dir.value_or(data_dir_ + "/client");
+    Environment env = context_->env();
+    env.variable = [&](const std::string& name) -> std::optional<std::string> {
+        return name == "NOMAD_TOKEN" ? install::read_first_line(state + "/secret-id")
+                                     : context_->env().variable(name);
+    };
+    const auto api = connect_to_server(env, *config_, agent->http_address);
+    return api ? (*api)->get_for_display({"node", install::read_first_line(state + "/client-id")})
+               : Value();
+}
+
+// The service manager's signal may make the agent drain its node and give up its vote. Agents of
+// every release decide that by the first signal, so this sends one that does neither.
+void AgentRestart::preempt_leaving() const {
+    // The files may have changed since the agent read them.
+    const auto api = connect();
+    const Value self = api ? (*api)->get_for_display({"agent", "self"}) : Value();
+    const Doc running = Doc(self)["config"];
+    const bool on_terminate =
+        config_->leave_on_terminate.value_or(false) || running["LeaveOnTerm"].flag();
+    const bool on_interrupt =
+        config_->leave_on_interrupt.value_or(false) || running["LeaveOnInt"].flag();
+    const auto agent = install::running_agent(data_dir_);
+    if (!agent || (!on_terminate && !on_interrupt) || !service_->is_running()) {
+        return;
+    }
+    if (!on_terminate || !on_interrupt) {
+        ::kill(agent->pid, on_terminate ? SIGINT : SIGTERM);
+        return;
+    }
+    // Tasks and state survive this. The file would pass for that of the next agent.
+    ::kill(agent->pid, SIGKILL);
+    if (config_->managed_tls) {
+        static_cast<void>(io::remove_file(agent::cluster_files(*config_).address()));
+    }
+}
+
+Result<void> AgentRestart::report_tasks(
+    const std::vector<install::TaskProcess>& tasks, Doc node_before
+) const {
+    if (const auto ended = install::allocations_with_ended_tasks(tasks); ended.empty()) {
+        context_->line("Restarted the agent; its tasks kept running");
+    } else {
+        // Batch work ends by itself, so this alone is not a failure.
+        context_->line(
+            "Restarted the agent. Tasks of these allocations ended meanwhile, and `alloc status` "
+            "says why: {:.8}",
+            fmt::join(ended, ", ")
+        );
+    }
+    const Value node = own_node();
+    if (node_before["SchedulingEligibility"].text() == "eligible" &&
+        Doc(node)["SchedulingEligibility"].text() == "ineligible") {
+        return failure(
+            "the node was drained while its agent restarted. To return it to service: nomad-lite "
+            "node drain -disable {}",
+            node_before["ID"].text()
+        );
+    }
+    return {};
+}
+
 Result<void> AgentRestart::restart() const {
+    preempt_leaving();
     NL_TRY_VOID(service_->restart());
     const WaitOptions options{.timeout = kAgentReadyTimeout, .interval = kAgentReadyPoll};
     for (Wait wait(context_->env(), nullptr, options); wait.next_round();) {
@@ -190,14 +260,18 @@ Result<void> AgentRestart::wait_until_as_before() const {
 Result<void> AgentRestart::run() const {
     const bool was_running = service_->is_running();
     const bool is_on_trial = install::has_unconfirmed_program(*machine_);
+    const Value node = own_node();
+    const auto alloc_dir = config_->client ? config_->client->alloc_dir : std::nullopt;
+    NL_TRY(const auto tasks, install::task_processes(alloc_dir.value_or(data_dir_ + "/alloc")));
     Result<void> started = restart();
     if (started && is_on_trial) {
         started = wait_until_as_before();
     }
+    if (started && was_running) {
+        return report_tasks(tasks, node);
+    }
     if (started) {
-        context_->line(
-            "{}", was_running ? "Restarted the agent; its tasks kept running" : "Started the agent"
-        );
+        context_->line("Started the agent");
         return {};
     }
     const std::string fatal = agent::stored_fatal_error(data_dir_);

@@ -4,6 +4,7 @@
 #include "agent/config/config.h"
 #include "cli/context.h"
 #include "install/system_service.h"
+#include "install/task_processes.h"
 
 namespace nl::cli {
 
@@ -24,8 +25,9 @@ public:
     /// Fails if the previous program cannot read the cluster's state.
     Result<void> check_feature_level() const;
 
-    /// Restarts the agent. If a program was set aside (install/previous_program.h), it also waits
-    /// until the agent works as well as before, and otherwise returns to that program and fails.
+    /// Restarts the agent without draining it. If a program was set aside
+    /// (install/previous_program.h), it also waits until the agent works as well as before, and
+    /// otherwise returns to that program and fails.
     Result<void> run() const;
 
 private:
@@ -33,6 +35,12 @@ private:
 
     Result<std::unique_ptr<Api>> connect() const;
     Health health() const;
+    /// Returns this machine's node, or null if it has none or the cluster does not respond.
+    Value own_node() const;
+    void preempt_leaving() const;
+    /// Says what became of the tasks. Fails if the node has been drained.
+    Result<void> report_tasks(const std::vector<install::TaskProcess>& tasks, Doc node_before)
+        const;
     Result<void> restart() const;
     Result<void> wait_until_as_before() const;
 

@@ -3,7 +3,7 @@ import netns
 import pytest
 from harness import BINARY, Cluster, earlier_release, until
 from installed import CRASHES, ManagedMachine, variant
-from private_network import Site
+from private_network import Site, long_test
 
 OLD = earlier_release("6f2c3d3")
 needs_old = pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY names no older program")
@@ -67,6 +67,30 @@ def test_one_machine_is_upgraded_and_rolled_back_without_a_failed_call():
         a.installed_cli("cluster", "upgrade", "-rollback")
         assert a.runs(BINARY) and "no machine runs this" in a.run(newer, "cluster", "upgrade", "-rollback", code=1)
         assert calls.failures() == failed and calls.lines().count("started") == 2
+
+
+@needs_namespaces
+@pytest.mark.parametrize("also_on_interrupt", ["false", pytest.param("true", marks=long_test)])
+def test_a_machine_that_drains_at_shutdown_is_not_drained_by_an_upgrade(also_on_interrupt):
+    drains = f"leave_on_terminate = true\nleave_on_interrupt = {also_on_interrupt}\nclient {{\n  drain_on_shutdown {{}}\n}}\n"
+    with Site(1) as site:
+        a = ManagedMachine(site, "a", f"nl{site.tag}-1", additions=drains)
+        a.run(earlier_release("fa9d3bb") or variant(site.folder, b"older"), "install")
+        until("the node", a.ready_nodes)
+        a.run_sleeper("web")
+        task = until("the task", lambda: a.run("pgrep", "-fx", "sleep 100000", code=None))
+        for flags in ([], ["-rollback"]):
+            assert "its tasks kept running" in a.run(BINARY, "cluster", "upgrade", *flags)
+            assert a.run("pgrep", "-fx", "sleep 100000") == task and a.get("/v1/nodes")[0]["SchedulingEligibility"] == "eligible"
+
+        # Stopping the service still drains, and an installation that has caused that says so.
+        systemctl = a.root / "usr/local/sbin/systemctl"
+        systemctl.rename(f"{systemctl}-once")
+        twice = '[ $1 != restart ] || { systemctl-once restart; until nomad-lite node status | grep -q ready; do :; done; }'
+        systemctl.write_text(f'#!/bin/sh\n{twice}\nexec systemctl-once "$@"\n')
+        systemctl.chmod(0o755)
+        said = a.run(BINARY, "install", code=1)
+        assert "ended meanwhile" in said and "the node was drained" in said and "kept running" not in said, said
 
 
 @needs_old
