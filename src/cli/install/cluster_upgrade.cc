@@ -265,7 +265,11 @@ Result<void> change_machines(Context& context, bool rolls_back) {
 Result<int> finalize_upgrade(Context& context) {
     NL_TRY(Api* const api, context.api());
     constexpr std::int64_t kLevelOfSpares = 10;
-    const Value before = api->get_for_display({"operator", "upgrade"});
+    NL_TRY_OR(
+        const Value before,
+        api->find_if_allowed({"operator", "upgrade"}),
+        "Error finalizing the upgrade"
+    );
     const auto status = api->put({"operator", "upgrade", "finalize"});
     if (!status) {
         return failure(
@@ -280,7 +284,7 @@ Result<int> finalize_upgrade(Context& context) {
         "lower one",
         Doc(*status)["FeatureLevel"].integer()
     );
-    if (Doc(before)["FeatureLevel"].integer() < kLevelOfSpares) {
+    if (!before.is_null() && Doc(before)["FeatureLevel"].integer() < kLevelOfSpares) {
         context.ui().warn(
             "Jobs that were registered before now have no spare instances. Deploy or run those "
             "with spare = true again."
