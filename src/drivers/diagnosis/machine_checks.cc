@@ -186,7 +186,11 @@ DiskLevel level_of_other_disk(const MachineCheckOptions& options, const std::str
         std::ranges::any_of(options.directories, is_same_disk)) {
         return DiskLevel::Sufficient;
     }
-    return disk_level(space_of(file_system_of(directory)), options.min_free_bytes, false);
+    // The setting was chosen for the agent's disk, and may exceed what a small one can ever offer.
+    constexpr std::uint64_t kReserveDivisor = 4;
+    const DiskSpace space = space_of(file_system_of(directory));
+    const bool is_too_small = options.min_free_bytes > space.total_bytes / kReserveDivisor;
+    return disk_level(space, is_too_small ? std::nullopt : options.min_free_bytes, false);
 }
 
 }  // namespace

@@ -213,6 +213,12 @@ Notice of_deployment(const model::Deployment& deployment) {
     };
 }
 
+/// A service whose groups start in order has a run at each deployment and each change of a count.
+bool is_successful_service_start(const state::Snapshot& snapshot, const model::Run& run) {
+    const auto job = snapshot.job(run.namespace_, run.job_id);
+    return run.state == model::RunState::Succeeded && job != nullptr && job->type == "service";
+}
+
 Notice of_run(const model::Run& run) {
     return {
         .kind = NoticeKind::RunFinished,
@@ -399,7 +405,7 @@ void NoticeFinder::find_in(
             if (run != nullptr && run->state == model::RunState::Running) {
                 runs_.insert(change.id);
             } else if (runs_.erase(change.id) + (change.kind == Change::Kind::Create) > 0 &&
-                       run != nullptr) {
+                       run != nullptr && !is_successful_service_start(snapshot, *run)) {
                 out.push_back(
                     with_job_advice(of_run(*run), run->job_version, snapshot, effects.time)
                 );

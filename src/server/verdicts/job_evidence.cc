@@ -451,6 +451,18 @@ private:
 
     // ---- placement
 
+    /// A group without any instance, such as a database, is the likely cause of failing checks.
+    void explain_checks_by(const std::string& unplaced_group) {
+        const bool has_instance = std::ranges::any_of(live_, [&](const AllocView& alloc) {
+            return alloc.task_group() == unplaced_group;
+        });
+        if (seen_.states.checks >= Checks::SomeFail && !has_instance) {
+            seen_.states.checks = Checks::AllFail;
+            seen_.checks.what = seen_.room.what + "; meanwhile, " + seen_.checks.what;
+            seen_.checks.hint = seen_.room.hint;
+        }
+    }
+
     void inspect_placement() {
         if (!is_workflow_ && !is_per_node() && older_live_ == 0 && std::ssize(live_) >= wanted_) {
             // Fast path for the common case, which matters when listing thousands of jobs.
@@ -497,6 +509,7 @@ private:
                     "It calls a service on the private network. See why the "
                     "nodes are outside it: nomad-lite network status";
             }
+            explain_checks_by(problem.group);
         }
     }
 

@@ -150,7 +150,14 @@ PlacementProblem placement_problem(
             FailureCause::Constraint
         };
     }
-    const auto& [group, metric] = *newest->failed_tg_allocs.begin();
+    // Other groups tend to depend on the one with the data, and only its own node can help it.
+    const auto& failed = newest->failed_tg_allocs;
+    const auto without_volume = std::ranges::find_if(failed, [&](const auto& entry) {
+        return job.type == "service" &&
+               cause_of_placement(entry.second) == FailureCause::VolumeMissing;
+    });
+    const auto& [group, metric] =
+        without_volume != failed.end() ? *without_volume : *failed.begin();
     if (job.type == "batch") {
         const QueueAnswer answer = queue.of(state, job, *newest, now);
         if (answer.standing != QueueStanding::Unfit) {
