@@ -262,6 +262,10 @@ void Session::begin_request() {
             reject(503, "the load balancer has not loaded its routes yet", "Retry-After: 5\r\n");
             return;
         }
+        if (worker_.table().is_wanted(to_.host, to_.path)) {
+            reject(503, to_.host + " has no available instances", "Retry-After: 5\r\n");
+            return;
+        }
         ++worker_.shared().unpublished;
         reject(404, fmt::format("no service is published at {}{}", to_.host, to_.path));
         return;

@@ -73,6 +73,7 @@ public:
     );
     /// Returns the matching service, or null.
     std::shared_ptr<ServiceView> find(std::string_view host, std::string_view path) const;
+    const routing::Table& table() const { return *table_; }
     std::shared_ptr<ServiceView> find_port(std::int64_t port) const;
     /// Selects an instance, or returns null if all have been tried.
     static std::shared_ptr<Backend> pick(

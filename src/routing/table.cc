@@ -22,7 +22,15 @@ Route route_key(const Route& route) {
 
 }  // namespace
 
-Table::Table(std::vector<Entry> entries) : entries_(std::move(entries)) {
+Table::Table(std::vector<Entry> entries, const std::vector<Route>& wanted)
+    : entries_(std::move(entries)) {
+    if (!wanted.empty()) {
+        std::vector<Entry> sites;
+        for (const Route& route : wanted) {
+            sites.push_back({route, {}, {}});
+        }
+        wanted_ = std::make_shared<const Table>(std::move(sites));
+    }
     for (int i = 0; std::cmp_less(i, entries_.size()); ++i) {
         const Route& route = entries_[static_cast<std::size_t>(i)].route;
         if (route.protocol == Protocol::Tcp) {
@@ -61,6 +69,10 @@ int Table::find(std::string_view host, std::string_view path) const {
         }
     }
     return host.empty() ? -1 : find_path("", path);
+}
+
+bool Table::is_wanted(std::string_view host, std::string_view path) const {
+    return wanted_ != nullptr && wanted_->find(host, path) >= 0;
 }
 
 bool Table::has_host(std::string_view host) const {

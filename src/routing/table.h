@@ -69,12 +69,15 @@ struct Entry {
 class Table {
 public:
     Table() = default;
-    explicit Table(std::vector<Entry> entries);
+    /// `wanted` has the routes of all sites that should run, whether or not they have instances.
+    explicit Table(std::vector<Entry> entries, const std::vector<Route>& wanted = {});
 
     const std::vector<Entry>& entries() const { return entries_; }
     /// Returns the index of the entry with the most specific matching host and then the longest
     /// path, or -1. `host` must be lowercase without a port, and `path` must have no query.
     int find(std::string_view host, std::string_view path) const;
+    /// Returns true if a wanted route matches. Such routes have no influence on find().
+    bool is_wanted(std::string_view host, std::string_view path) const;
     /// Returns true if an entry matches the host exactly or by wildcard.
     bool has_host(std::string_view host) const;
     /// Returns the index of the entry for a TCP port, or -1.
@@ -87,6 +90,8 @@ private:
     /// Entry indexes, keyed by Route::host, with the longest path first.
     std::map<std::string, std::vector<int>, std::less<>> hosts_;
     std::map<std::int64_t, int> ports_;
+    /// Null if no route is wanted.
+    std::shared_ptr<const Table> wanted_;
 };
 
 class Routes {

@@ -200,7 +200,7 @@ Result<void> ClientHostImpl::start() {
     started_ = true;
     loop_.post([this] {
         if (publisher_) {
-            publisher_->follow(loop_.node().catalogue(), setup_.identity.id);
+            publisher_->follow(loop_.node().catalogue(), setup_.identity.id, setup_.identity.secret);
         }
         loop_.start_node();
         node_started_ = true;

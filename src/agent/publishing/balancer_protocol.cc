@@ -54,7 +54,13 @@ std::shared_ptr<const routing::Table> decode_table(const EncodedTable& table) {
             );
         }
     }
-    return std::make_shared<const routing::Table>(std::move(entries));
+    std::vector<routing::Route> wanted;
+    for (const std::string& tag : table.wanted) {
+        if (auto route = routing::read_tag(tag).value_or(std::nullopt)) {
+            wanted.push_back(std::move(*route));
+        }
+    }
+    return std::make_shared<const routing::Table>(std::move(entries), wanted);
 }
 
 void apply_certificate_update(

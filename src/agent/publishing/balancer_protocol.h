@@ -37,7 +37,9 @@ struct EncodedRoute {
 struct EncodedTable {
     std::vector<EncodedRoute> routes{};
     std::vector<routing::Options> options{};
-    NL_FIELDS(EncodedTable, (1, routes), (2, options))
+    /// The routes of the sites that should run, as service tags.
+    std::vector<std::string> wanted{};
+    NL_FIELDS(EncodedTable, (1, routes), (2, options), (3, wanted))
 };
 
 EncodedTable encode_table(const routing::Table& table);

@@ -16,6 +16,9 @@ namespace nl::agent {
 namespace {
 
 constexpr Duration kBalancerCheckInterval = seconds(1);
+/// Sites that have instances wait this long at most for the list of those that have none.
+constexpr Duration kFirstSitesTimeout = milliseconds(500);
+constexpr Duration kFirstSitesPoll = milliseconds(10);
 constexpr std::size_t kClearTextNodesNamedMax = 5;
 
 }  // namespace
@@ -33,7 +36,7 @@ Result<std::unique_ptr<Publisher>> Publisher::open(
         return nullptr;
     }
     std::unique_ptr<Publisher> out(
-        new Publisher(std::move(read), directory, {settings, bind_timeout})
+        new Publisher(std::move(read), directory, {settings, bind_timeout}, ask)
     );
     auto started = out->balancer_.start();
     if (!started && must_listen) {
@@ -64,10 +67,13 @@ Result<std::unique_ptr<Publisher>> Publisher::open(
     return out;
 }
 
-Publisher::Publisher(PublishSettings settings, std::string directory, BalancerSetup setup)
+Publisher::Publisher(
+    PublishSettings settings, std::string directory, BalancerSetup setup, CertificateWatch::Ask ask
+)
     : settings_(std::move(settings)),
       balancer_(std::move(directory), std::move(setup)),
       routes_(settings_.allow),
+      wanted_(std::move(ask), settings_.allow),
       table_(std::make_shared<const routing::Table>()),
       loop_({.name = "publish"}) {
     loop_.set_drained([this] { publish(); });
@@ -111,7 +117,8 @@ void Publisher::check_balancer() {
     if (std::exchange(is_balancer_up_, response.has_value()) && !response) {
         io::log_error("publish", "{}", response.error().message);
     }
-    has_changed_ = has_changed_ || io::now() >= routes_.next_update();
+    const bool has_other_sites = is_complete_ && wanted_.poll(own_node_, node_secret_, io::now());
+    has_changed_ = has_changed_ || has_other_sites || io::now() >= routes_.next_update();
     publish();
     std::vector<model::NodeProblem> problems;
     if (!response) {
@@ -231,8 +238,28 @@ StringMap Publisher::attributes() const {
     return out;
 }
 
-void Publisher::follow(client::ServiceCatalogue& catalogue, const Uuid& own_node) {
-    loop_.must_post([this, own_node] { own_node_ = own_node; });
+void Publisher::await_wanted_sites(Instant deadline) {
+    if (is_complete_) {
+        return;
+    }
+    wanted_.poll(own_node_, node_secret_, io::now());
+    if (!wanted_.has_response() && io::now() < deadline) {
+        loop_.run_at(io::now() + kFirstSitesPoll, [this, deadline] {
+            await_wanted_sites(deadline);
+        });
+        return;
+    }
+    is_complete_ = has_changed_ = true;
+    publish();
+}
+
+void Publisher::follow(
+    client::ServiceCatalogue& catalogue, const Uuid& own_node, const Uuid& secret
+) {
+    loop_.must_post([this, own_node, secret] {
+        own_node_ = own_node;
+        node_secret_ = secret;
+    });
     catalogue.subscribe(
         {.changed =
              [this](const client::ServiceCatalogue::ServicePtr& service) {
@@ -248,10 +275,8 @@ void Publisher::follow(client::ServiceCatalogue& catalogue, const Uuid& own_node
          .condition =
              [this](const client::ServiceCatalogue::Condition& condition) {
                  if (condition.complete) {
-                     loop_.must_post([this] {
-                         has_changed_ = has_changed_ || !is_complete_;
-                         is_complete_ = true;
-                     });
+                     loop_.must_post([this] { await_wanted_sites(io::now() + kFirstSitesTimeout); }
+                     );
                  }
              }}
     );
@@ -283,8 +308,10 @@ void Publisher::publish() {
     for (const std::string& problem : routes_.take_problems()) {
         io::log_warn("publish", "{}", problem);
     }
+    EncodedTable encoded = encode_table(*table);
+    encoded.wanted = wanted_.tags();
     // After a failure, check_balancer() reports it and delivers the table.
-    static_cast<void>(balancer_.update({.table = encode_table(*table)}));
+    static_cast<void>(balancer_.update({.table = std::move(encoded)}));
     log_route_changes(*table_, *table);
     table_ = std::move(table);
 }

@@ -6,6 +6,7 @@
 #include "agent/config/features/publish_settings.h"
 #include "agent/publishing/balancer_client.h"
 #include "agent/publishing/certificate_watch.h"
+#include "agent/publishing/wanted_sites.h"
 #include "api/metrics.h"
 #include "client/services/published_services.h"
 #include "io/loop.h"
@@ -41,7 +42,7 @@ public:
     /// thread until stop().
     void start(std::function<void()> attributes_changed);
     /// Subscribes to the catalog, and publishes once it has synced. Call once, on the node's loop.
-    void follow(client::ServiceCatalogue& catalogue, const Uuid& own_node);
+    void follow(client::ServiceCatalogue& catalogue, const Uuid& own_node, const Uuid& secret);
     /// Sets which instances are reached through the private network. Thread-safe.
     void set_tunnel_routes(overlay::TunnelRoutes routes);
     void add_metrics(api::Metrics& metrics, const std::string& host) const;
@@ -56,7 +57,14 @@ public:
     std::vector<model::NodeProblem> problems() const;
 
 private:
-    Publisher(PublishSettings settings, std::string directory, BalancerSetup setup);
+    Publisher(
+        PublishSettings settings,
+        std::string directory,
+        BalancerSetup setup,
+        CertificateWatch::Ask ask
+    );
+    /// Publishes for the first time once the wanted sites are known, or at `deadline`.
+    void await_wanted_sites(Instant deadline);
     void update_service(client::ServiceCatalogue::Service service);
     /// Updates the routes after a batch of changes.
     void publish();
@@ -79,6 +87,7 @@ private:
 
     // Accessed only on the loop.
     Uuid own_node_;
+    Uuid node_secret_;
     client::PublishedServices services_;
     overlay::TunnelRoutes tunnel_routes_;
     /// The services as registered, to which new tunnel routes are applied.
@@ -87,6 +96,7 @@ private:
     bool has_changed_{false};
     bool is_balancer_up_{true};
     routing::Routes routes_;
+    WantedSites wanted_;
     std::shared_ptr<const routing::Table> table_;
 
     std::unique_ptr<CertificateWatch> certificates_;

@@ -2,6 +2,7 @@
 #include "acme/settings.h"
 #include "acme/variables.h"
 #include "api/access/keyring.h"
+#include "api/cluster/wanted_sites.h"
 #include "api/handling/access.h"
 #include "api/handling/body.h"
 #include "api/handling/params.h"
@@ -143,6 +144,9 @@ constexpr Route kPublishingRoutes[] = {
     {{kPut, "/v1/operator/publishing/renew", Where::Leader, "operator:write", "name due force"},
      "Renew one certificate now, or ask the CAs which certificates are due.",
      renew_certificates},
+    {{kGet, "/v1/operator/publishing/node/{node}", Where::Server, "own-node", ""},
+     "List the routes of the sites that should run, for a node's load balancer.",
+     reads<list_wanted_sites>},
     {{kGet, "/v1/services/publishing", Where::Leader, "ns:read-job|ns:submit-job", "name"},
      "Read the application domain and a namespace's certificates.",
      publishing_of_namespace},

@@ -146,6 +146,20 @@ def test_names_paths_and_ports(published):
     assert "shop.example.org/shop to service" in published.agent.log()
 
 
+def test_a_site_that_should_run_answers_503_and_hides_no_other(published):
+    published.run("serving", count=1)
+    until("the site", lambda: published.ask()[1].startswith("serving"))
+    # The load balancer has never seen an instance of this job, as after a reboot.
+    published.api.put("/v1/jobs", {"Job": {"ID": "down", "Datacenters": ["nowhere"], "TaskGroups": [{
+        "Name": "g", "Networks": [{"DynamicPorts": [{"Label": "http"}]}],
+        "Services": [{"Provider": "nomad", "Name": "down", "PortLabel": "http", "Publish": [{"Hosts": ["down.example.org", "www.example.org"], "Path": "/api"}]}],
+        "Tasks": [{"Name": "t", "Driver": "raw_exec", "Config": {"command": "true"}}]}]}})
+    until("the temporary error", lambda: published.ask("/api/x", "down.example.org")[0] == 503)
+    assert [published.ask(*where)[0] for where in (["/api/x"], ["/", "down.example.org"], ["/api", "unknown.example.org"])] == [200, 404, 404]
+    published.agent.cli("job", "stop", "-detach", "down")
+    until("the name to be unknown", lambda: published.ask("/api/x", "down.example.org")[0] == 404)
+
+
 def test_the_node_says_at_which_ports(published):
     node = published.api.get("/v1/nodes")[0]["ID"]
     attributes = published.api.get(f"/v1/node/{node}")["Attributes"]
