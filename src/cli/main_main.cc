@@ -6,6 +6,9 @@
 #include "cli/program.h"
 #include "drivers/builtin/static_server.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <atomic>
 #include <cerrno>
 #include <cstdio>
@@ -23,6 +26,13 @@ const char* malloc_conf = "narenas:2,tcache_max:4096,dirty_decay_ms:1000";
 }
 
 int main(int argc, char** argv) {
+    // A script may close a standard stream. The next file or socket would take its number, and get
+    // the output. Opened for the other direction, the stand-in fails with EBADF as a closed one does.
+    for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
+        if (::fcntl(fd, F_GETFD) == -1 && ::open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY) != fd) {
+            break;
+        }
+    }
     if (argc == 3 && std::string(argv[1]) == nl::agent::kNamesProcess) {
         // Started by an agent, for itself.
         return nl::agent::run_names_process(argv[2]);
