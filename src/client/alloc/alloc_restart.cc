@@ -89,7 +89,13 @@ void AllocRunner::follow_restart(RunnerContext& c) {
         // watch_restart() gives the results.
         return;
     }
-    if (restart_.stage == RestartStage::Idle && !restart_.queued.empty()) {
+    const auto is_up = [this](const auto& task) {
+        return has_restarted(*find(task.first), task.second).value_or(false);
+    };
+    const bool awaits_only_checks = restart_.stage == RestartStage::Restarting &&
+                                    !restart_.awaited_checks.empty() &&
+                                    std::ranges::all_of(restart_.awaited, is_up);
+    if ((restart_.stage == RestartStage::Idle || awaits_only_checks) && !restart_.queued.empty()) {
         begin_restart(c);
     }
     const bool is_group = restart_.scope.task.empty();
@@ -119,6 +125,24 @@ void AllocRunner::follow_restart(RunnerContext& c) {
 }
 
 void AllocRunner::begin_restart(RunnerContext& c) {
+    std::vector<std::string> checks = services_.checks().passing_deployment_checks();
+    restart_.start_limit = kRestartStartLimit;
+    if (restart_.stage == RestartStage::Restarting) {
+        // The instance may be healthy and still starting. Without the earlier restart's checks,
+        // both callers would go on to stop the group's next instance.
+        for (const std::string& id : restart_.awaited_checks) {
+            if (std::ranges::count(checks, id) == 0) {
+                checks.push_back(id);
+            }
+        }
+        if (group_->update && group_->update->healthy_deadline > Duration{}) {
+            restart_.start_limit = group_->update->healthy_deadline;
+        }
+        restart_.awaited.clear();
+        if (restart_.served.size() >= protocol::kMaxOpenCalls) {
+            finish_restart(c, fail(ErrorCode::Aborted, "later restarts have replaced this one"));
+        }
+    }
     restart_.scope = restart_.queued.front().scope;
     // One restart fulfills all equal requests that were made before it began.
     std::erase_if(restart_.queued, [&](const RestartRequest& request) {
@@ -129,7 +153,7 @@ void AllocRunner::begin_restart(RunnerContext& c) {
     });
     const bool has_services = c.services.has_any(alloc_->id);
     restart_.had_group_services = services_.offers("");
-    restart_.awaited_checks = services_.checks().passing_deployment_checks();
+    restart_.awaited_checks = std::move(checks);
     restart_.stage = RestartStage::Deregistering;
     restart_.due = c.now.instant + (has_services ? kRestartCatalogueWait : Duration{});
     sync_services(c);
@@ -182,7 +206,7 @@ void AllocRunner::restart_tasks(RunnerContext& c) {
     }
     restart_.last_stale_probe = services_.checks().last_probe();
     restart_.stage = RestartStage::Restarting;
-    restart_.due = c.now.instant + time_to_stop + kRestartStartLimit;
+    restart_.due = c.now.instant + time_to_stop + restart_.start_limit;
 }
 
 Result<std::string> AllocRunner::restart_waits_for() {
@@ -219,7 +243,7 @@ void AllocRunner::watch_restart(RunnerContext& c) {
                 fail(
                     ErrorCode::Timeout,
                     "the restart goes on, but has taken more than {} and still waits for {}",
-                    to_string(kRestartStartLimit),
+                    to_string(restart_.start_limit),
                     *missing
                 )
             );

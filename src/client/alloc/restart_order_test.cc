@@ -179,6 +179,20 @@ TEST_F(GroupRestart, OneTaskNeedsAFreshResultOfTheGroupsCheck) {
     EXPECT_EQ(w.call_ends.at(0).message, "");
 }
 
+TEST_F(GroupRestart, ASecondRestartBeginsAtOnceAndBothAwaitTheCheck) {
+    const Uuid id = start(true);
+    w.call({.method = protocol::CallMethod::Restart, .alloc_id = id});
+    w.advance(seconds(2));
+    w.probe_ends(false);
+    w.call({.method = protocol::CallMethod::Restart, .alloc_id = id});
+    w.advance(seconds(2));
+    EXPECT_EQ(w.started.size(), 3U);
+    EXPECT_TRUE(w.call_ends.empty());
+    w.probe_ends(true);
+    ASSERT_EQ(w.call_ends.size(), 2U);
+    EXPECT_EQ(w.call_ends[0].message + w.call_ends[1].message, "");
+}
+
 TEST_F(GroupRestart, DoesNotWaitForACheckThatWasFailing) {
     w.call({.method = protocol::CallMethod::Restart, .alloc_id = start(false)});
     EXPECT_EQ(w.call_ends.at(0).message, "");

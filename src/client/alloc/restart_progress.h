@@ -4,6 +4,7 @@
 //
 //   Idle -> Deregistering -> Delay -> Restarting -> Registering -> Idle
 //
+// A restart that only waits for checks gives way to the next one, and shares its result.
 // Every stage but Idle ends at `due` at the latest, and every request gets exactly one result.
 
 #include "base/error.h"
@@ -60,6 +61,7 @@ struct RestartProgress {
     /// The tasks that must start again, with the attempt that the restart ends.
     std::map<std::string, std::uint64_t> awaited;
     bool had_group_services{};
+    Duration start_limit{kRestartStartLimit};
     /// The IDs of the checks that count for deployments and passed before the restart.
     std::vector<std::string> awaited_checks;
     /// Probes up to this one may have reached the old processes.
