@@ -164,6 +164,41 @@ private:
         point_to_explanation(context_, evaluation["JobID"].text());
     }
 
+    /// An evaluation names the job's latest deployment even if its own version has none. Errors: a
+    /// later version has replaced the registered one.
+    Result<bool> is_own_deployment(Doc evaluation) {
+        const std::int64_t registered = evaluation["JobModifyIndex"].integer();
+        if (deployment_.empty() || registered == 0 ||
+            evaluation["TriggeredBy"].text() != "job-register") {
+            return !deployment_.empty();
+        }
+        const Wait failover(context_.env(), &api_, {.subject = "the deployment"});
+        NL_TRY_OR(
+            const Value deployment,
+            api_.find({"deployment", deployment_}),
+            "Error fetching deployment"
+        );
+        const std::int64_t deployed = Doc(deployment)["JobSpecModifyIndex"].integer();
+        if (deployed > registered) {
+            return failure(
+                "Version {} has replaced this one before it was deployed",
+                Doc(deployment)["JobVersion"].integer()
+            );
+        }
+        if (deployed == registered || deployment.is_null()) {
+            return !deployment.is_null();
+        }
+        // Some changes of a job keep its version.
+        const Query query{{"namespace", evaluation["Namespace"].text()}};
+        NL_TRY_OR(
+            const Value job,
+            api_.find({"job", evaluation["JobID"].text()}, query),
+            "Error fetching job"
+        );
+        return Doc(job)["Version"].integer() == Doc(deployment)["JobVersion"].integer() &&
+               Doc(job)["CreateIndex"].integer() == Doc(deployment)["JobCreateIndex"].integer();
+    }
+
     Result<int> finish(Doc evaluation, int link) {
         const std::string id = evaluation["ID"].text();
         const bool placed = evaluation["FailedTGAllocs"].map().empty();
@@ -189,7 +224,8 @@ private:
             }
             return EvaluationMonitor(context_, api_).follow(next, link + 1);
         }
-        if (!deployment_.empty()) {
+        NL_TRY(const bool has_deployment, is_own_deployment(evaluation));
+        if (has_deployment) {
             headline(fmt::format("Monitoring deployment \"{}\"", shown(deployment_)));
             const auto result = monitor_deployment(context_, api_, deployment_, "    ");
             // Stopping a job cancels its deployment, so a cancelled one is not an error here.

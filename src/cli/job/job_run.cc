@@ -105,9 +105,11 @@ Result<int> run_job_run(Context& context) {
         return follow_workflow(context, *api, kept, reply);
     }
     NL_TRY(const int code, monitor_evaluation(context, *api, evaluation));
-    return code == 0 && Doc(kept)["Type"].text() == "system"
-               ? check_system_update(context, *api, Doc(kept)["ID"].text(), evaluation)
-               : code;
+    if (code == 1 || Doc(kept)["Type"].text() != "system") {
+        return code;
+    }
+    NL_TRY(const int reach, check_system_update(context, *api, Doc(kept)["ID"].text(), evaluation));
+    return reach == 0 ? code : reach;
 }
 
 }  // namespace

@@ -17,11 +17,14 @@ bool is_kept_running(Doc alloc) {
     return alloc["DesiredStatus"].text() == "run" && (status == "running" || status == "pending");
 }
 
-/// Returns the names of the ready, eligible nodes whose instance is older than `version`.
-Result<std::set<std::string>> outdated_nodes(
-    Api& api, Doc allocs, std::int64_t version, bool lacked_room
-) {
-    std::set<std::string> out;
+/// The names of the nodes whose instance is older than the job.
+struct OutdatedNodes {
+    std::set<std::string> eligible;
+    std::set<std::string> others;
+};
+
+Result<OutdatedNodes> outdated_nodes(Api& api, Doc allocs, std::int64_t version, bool lacked_room) {
+    OutdatedNodes out;
     for (const Doc alloc : allocs.list()) {
         if (!is_kept_running(alloc) || alloc["JobVersion"].integer() >= version) {
             continue;
@@ -31,9 +34,8 @@ Result<std::set<std::string>> outdated_nodes(
         const bool takes_work =
             node["Status"].text() == "ready" && node["SchedulingEligibility"].text() == "eligible";
         // A token that may not read nodes has only the evaluations to go by.
-        if (node.is_null() ? lacked_room : takes_work) {
-            out.insert(alloc["NodeName"].text());
-        }
+        const bool is_eligible = node.is_null() ? lacked_room : takes_work;
+        (is_eligible ? out.eligible : out.others).insert(alloc["NodeName"].text());
     }
     return out;
 }
@@ -63,20 +65,37 @@ Result<int> check_system_update(
     NL_TRY(const Value stored, api.get({"job", job}));
     NL_TRY(const Value allocs, api.get({"job", job, "allocations"}));
     const std::int64_t version = Doc(stored)["Version"].integer();
-    NL_TRY(const auto nodes, outdated_nodes(api, allocs, version, !full_groups.empty()));
+    const bool lacked_room = !full_groups.empty();
+    NL_TRY(const OutdatedNodes nodes, outdated_nodes(api, allocs, version, lacked_room));
+    // A new job may be registered before its nodes join.
+    bool has_reached_none =
+        version > 0 && std::ranges::any_of(Doc(stored)["TaskGroups"].list(), [](Doc group) {
+            return group["Count"].integer() > 0;
+        });
     for (const Doc alloc : Doc(allocs).list()) {
         if (is_kept_running(alloc)) {
             full_groups.erase(alloc["TaskGroup"].text());
         }
+        has_reached_none = has_reached_none && alloc["JobVersion"].integer() != version;
     }
-    if (!nodes.empty()) {
+    if (!nodes.others.empty()) {
         context.error(
-            "These nodes have no room for version {}, and keep running an older one: {}",
+            "These nodes take no new work, and keep a version before {}: {}",
             version,
-            fmt::join(nodes, ", ")
+            fmt::join(nodes.others, ", ")
+        );
+    }
+    if (!nodes.eligible.empty()) {
+        context.error(
+            "These nodes {} version {}, and keep running an older one: {}",
+            lacked_room ? "have no room for" : "have not taken",
+            version,
+            fmt::join(nodes.eligible, ", ")
         );
     } else if (!full_groups.empty()) {
         context.error("No node has room for these groups: {}", fmt::join(full_groups, ", "));
+    } else if (has_reached_none) {
+        context.error("No node runs version {}.", version);
     } else {
         return 0;
     }

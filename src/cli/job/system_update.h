@@ -9,8 +9,9 @@
 namespace nl::cli {
 
 /// Returns 2, and says why, if a ready and eligible node keeps an older version of the system job,
-/// or if no node has room for one of its groups. Otherwise returns 0. Call it after `evaluation`,
-/// that of the registration, has been monitored to its end.
+/// if an update reaches no node, or if no node has room for one of its groups. Otherwise returns 0,
+/// and still names the nodes with an older version. Call it after `evaluation`, that of the
+/// registration, has been monitored to its end.
 Result<int> check_system_update(
     const Context& context, Api& api, const std::string& job, const std::string& evaluation
 );
