@@ -19,6 +19,8 @@ constexpr std::int64_t kRestartsMax = 3;
 constexpr Duration kSlowStartPeriod = seconds(60);
 /// How long a step may take to start, or to use up its restarts, once the services are healthy.
 constexpr Duration kLastStepsAwaitedFor = minutes(5);
+constexpr Duration kOutageNamedAfter = seconds(5);
+constexpr Duration kEarliestRevert = seconds(45);
 constexpr Duration kRecoversWithin = minutes(1);
 constexpr Duration kStaysUpFor = seconds(7);
 
@@ -40,6 +42,29 @@ std::string end_of_message(const std::string& text) {
     return fmt::format(
         "{}", fmt::join(lines.end() - std::min(kLinesShown, std::ssize(lines)), lines.end(), "\n")
     );
+}
+
+/// Returns the group's newest healthy allocation of an earlier version, or null.
+const Allocation* last_healthy(const DeploymentView& view, const std::string& group) {
+    const Allocation* out = nullptr;
+    for (const Allocation& one : view.earlier) {
+        if (one.group == group && one.is_healthy == true && !one.is_canary &&
+            (out == nullptr || one.create_index > out->create_index)) {
+            out = &one;
+        }
+    }
+    return out;
+}
+
+/// Returns how long the allocation took to pass its checks, or more. Zero if that is not known.
+Duration start_time_of(const Allocation& alloc, const HealthRule& rule) {
+    WallTime started = alloc.created_at;
+    for (const Task& task : alloc.tasks) {
+        started = task.started_at <= alloc.judged_at ? std::max(started, task.started_at) : started;
+    }
+    // An update in place judges an allocation again, long after its start.
+    const Duration time = alloc.judged_at - started;
+    return time > rule.deadline ? Duration{} : time - rule.min_healthy_time;
 }
 
 /// Returns a service that has exited with an error and waits for its restart, or "".
@@ -92,6 +117,7 @@ DeploymentOutcome DeploymentJudge::decide(const DeploymentView& view) {
             fmt::format("version {} was superseded by another update of the job", version_.version)
         )};
     }
+    note_outages(view);
     const bool is_idle = view.status == Status::None && !view.has_pending_evaluation;
     const bool is_unplaced = !view.unplaced.empty();
     // The rest of a batch job waits in the queue for the items that have started.
@@ -188,8 +214,20 @@ DeploymentJudge::Problem DeploymentJudge::problem_of(
         return std::nullopt;
     }
     if (const auto check = view.failing_check(alloc)) {
+        if (has_overrun_start(view, alloc, *check)) {
+            show_logs(alloc);
+            return DeploymentOutcome{
+                failed(fmt::format(
+                    "{} is down, and still fails its healthcheck. If it needs longer to start, "
+                    "raise start_period",
+                    alloc.group
+                )),
+                Cause::Application
+            };
+        }
         return problem_of_check(alloc, *check, is_lost);
     }
+    failing_.erase(alloc.id);
     if (is_lost) {
         return DeploymentOutcome{
             failed(
@@ -199,6 +237,74 @@ DeploymentJudge::Problem DeploymentJudge::problem_of(
         };
     }
     return std::nullopt;
+}
+
+void DeploymentJudge::note_outages(const DeploymentView& view) {
+    for (const auto& entry : view.health) {
+        const std::string& group = entry.first;
+        const auto may_serve = [&](const Allocation& one) {
+            const bool is_failing = one.is_healthy == false ||
+                                    (!one.is_healthy.has_value() && failing_.contains(one.id));
+            const bool has_completed = one.is_wanted && one.status == Allocation::Status::Complete;
+            return one.group == group && ((one.runs() && !is_failing) || has_completed);
+        };
+        const Allocation* previous = last_healthy(view, group);
+        const bool is_down = previous != nullptr &&
+                             std::ranges::count(view.allocs, group, &Allocation::group) > 0 &&
+                             std::ranges::none_of(view.allocs, may_serve) &&
+                             std::ranges::none_of(view.earlier, may_serve);
+        if (has_lasted("down " + group, is_down, kOutageNamedAfter) && previous != nullptr) {
+            note_once(fmt::format(
+                "{} is down: its old version has stopped, and the new one does not serve yet. To "
+                "go back: nomad-lite job revert {} {}",
+                group,
+                version_.job,
+                previous->version
+            ));
+        }
+    }
+}
+
+/// Records the failure, and returns true if the version is to be reverted before its deadline.
+bool DeploymentJudge::has_overrun_start(
+    const DeploymentView& view, const Allocation& alloc, const FailingCheck& check
+) {
+    std::set<WallTime>& failures = failing_[alloc.id];
+    const EarlyRevert& rule = version_.early_revert;
+    const Allocation* previous = last_healthy(view, alloc.group);
+    if (!rule.groups.contains(alloc.group) || previous == nullptr ||
+        !view.health.contains(alloc.group)) {
+        return false;
+    }
+    const StartAllowance& allowance = rule.groups.at(alloc.group);
+    const auto task = std::ranges::find(alloc.tasks, allowance.task, &Task::name);
+    if (task == alloc.tasks.end() || alloc.created_at < view.submitted_at) {
+        return false;
+    }
+    if (check.healthcheck_failed_at.is_zero() ||
+        check.healthcheck_failed_at - task->started_at < allowance.period) {
+        failures.clear();
+    } else {
+        failures.insert(check.healthcheck_failed_at);
+    }
+    const Duration least =
+        std::max(kEarliestRevert, start_time_of(*previous, view.health.at(alloc.group)) * 2);
+    const bool has_had_time = has_lasted(
+        fmt::format("start {} {}", alloc.id, task->restarts),
+        task->state == Task::State::Running,
+        least
+    );
+    const bool has_migrated = std::ranges::any_of(view.allocs, [&](const Allocation& one) {
+        return std::ranges::any_of(one.tasks, [&](const Task& step) {
+            return rule.migrations.contains(step.name) && !step.started_at.is_zero();
+        });
+    });
+    const auto serves = [&](const Allocation& one) {
+        return one.group == alloc.group && one.runs() && one.is_healthy == true;
+    };
+    const bool is_down =
+        std::ranges::none_of(view.earlier, serves) && std::ranges::none_of(view.allocs, serves);
+    return is_down && has_had_time && !has_migrated && std::ssize(failures) >= allowance.retries;
 }
 
 /// Describes exits that a restart will not fix, and reports tasks that wait for a template.
@@ -319,8 +425,8 @@ Outcome RecoveryJudge::judge(const Allocations& allocs, Duration elapsed) {
             out.notes.push_back(
                 {.text = down + " has crashed since then. Waiting for it to recover."}
             );
-            crashed_ = down;
         }
+        crashed_ = down;
         last_down_ = elapsed;
     }
     if (crashed_.empty() || elapsed - last_down_ >= kStaysUpFor) {

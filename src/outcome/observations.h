@@ -105,4 +105,11 @@ struct Allocation {
 };
 using Allocations = std::vector<Allocation>;
 
+/// When an instance of a group counts as healthy.
+struct HealthRule {
+    bool has_checks{};
+    Duration min_healthy_time{seconds(10)};
+    Duration deadline{minutes(5)};
+};
+
 }  // namespace nl::outcome

@@ -4,9 +4,11 @@
 //   at SECONDS
 //   alloc ID STATUS WORD...   replaces that allocation; see allocation_of() for the words. `events`
 //                             lists KIND@TIME for its task, which is named after the group.
-//   change, deployment, check, steps, recovery: see the scenario that reads them
+//   change, deployment, check, steps, recovery, job, before, unanswered: see the scenario that
+//   reads them
 
 #include "outcome/deployment_judge.h"
+#include "outcome/restart_judge.h"
 #include "outcome/task_failures.h"
 #include "outcome/value_judge.h"
 #include "release/testing/scenario.h"
@@ -155,12 +157,16 @@ struct ValueScenario : Observer {
             judge.emplace(ValueChange{
                 .program = "nomad-lite",
                 .job = "shop",
-                .groups = {"web"},
+                .groups = {{"web", HealthRule{.has_checks = !line.has("unchecked")}}},
                 .index = 10,
                 .age =
                     line.has("age") ? std::optional(seconds(number_at(line, "age"))) : std::nullopt,
                 .is_strict = !line.has("put"),
-                .is_shared = line.has("shared")
+                .is_shared = line.has("shared"),
+                .written_at = time_at(-number_at(line, "age")),
+                .has_later_version = line.has("later-version"),
+                .is_unread = line.has("unread"),
+                .missing_item = line.text("lacks")
             });
         }
         return show(judge->judge({allocs, line.text("silent")}, elapsed));
@@ -189,12 +195,13 @@ struct DeploymentScenario : Observer {
             .submitted_at = time_at(0)
         };
         for (const Allocation& alloc : allocs) {
-            if (alloc.version == 1) {
-                out.allocs.push_back(alloc);
-            }
+            (alloc.version == 1 ? out.allocs : out.earlier).push_back(alloc);
         }
+        out.health["web"] = {};
         out.failing_check = [check = line_of("check")](const Allocation&) {
             FailingCheck failing{"web", number_at(check, "code"), "refused", check.text("port")};
+            failing.healthcheck_failed_at =
+                check.has("probed") ? time_at(number_at(check, "probed")) : WallTime{};
             return check.has("code") ? std::optional(failing) : std::nullopt;
         };
         return out;
@@ -202,7 +209,11 @@ struct DeploymentScenario : Observer {
 
     std::string run() {
         if (!judge) {
-            judge.emplace(JudgedVersion{"shop", 1, "shop.nomad.hcl"});
+            EarlyRevert revert{.migrations = {"migrate"}};
+            if (const ScenarioLine line = line_of("deployment"); line.has("start-period")) {
+                revert.groups["web"] = {"web", seconds(number_at(line, "start-period")), 2};
+            }
+            judge.emplace(JudgedVersion{"shop", 1, "shop.nomad.hcl", revert});
         }
         if (lines.contains("recovery")) {
             return show(recovery.judge(allocs, elapsed));
@@ -216,10 +227,30 @@ struct DeploymentScenario : Observer {
 };
 
 struct RestartScenario : Observer {
+    std::optional<RestartJudge> judge;
+
     std::string run() {
-        const std::string crash =
-            crash_since_restart(allocation_of(line_of("before")), allocs.at(0));
-        return show(crash.empty() ? succeeded() : failed(crash));
+        const Allocation before = allocation_of(line_of("before"));
+        const CheckReader failing_check = [this](const Allocation& alloc) {
+            return std::ranges::count(line_of("check").list("failing"), alloc.id) > 0 ? "refused"
+                                                                                      : "";
+        };
+        if (lines.contains("unanswered")) {
+            return show(judge_unanswered_restart(before, allocs.at(0), failing_check, elapsed));
+        }
+        if (lines.contains("before")) {
+            const std::string crash = crash_since_restart(before, allocs.at(0));
+            return show(crash.empty() ? succeeded() : failed(crash));
+        }
+        if (!judge) {
+            RestartedJob job{"nomad-lite", "shop", 1, line_of("job").has("system")};
+            job.groups["web"] = {
+                number_at(line_of("job"), "count", 1), false, {.has_checks = true}
+            };
+            job.groups["migrate"] = {1, true};
+            judge.emplace(job);
+        }
+        return show(judge->judge(allocs, failing_check, elapsed));
     }
 };
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace nl::outcome {
 namespace {
@@ -28,6 +29,29 @@ std::optional<TaskFailure> first_failure(const Allocation& alloc) {
         }
     }
     return first;
+}
+
+std::vector<Crash> crashes_of(const Task& task) {
+    std::vector<Crash> out;
+    WallTime started_at;
+    bool is_requested = false;
+    for (std::size_t i = 0; i < task.events.size(); ++i) {
+        const Event& event = task.events[i];
+        const bool is_retried = event.kind == Event::Kind::Terminated &&
+                                i + 1 < task.events.size() &&
+                                task.events[i + 1].kind == Event::Kind::Restarting;
+        if (event.kind == Event::Kind::Started) {
+            started_at = event.time;
+            is_requested = false;
+        } else if (event.kind == Event::Kind::RestartSignaled ||
+                   event.kind == Event::Kind::Killing) {
+            started_at = {};
+            is_requested = true;
+        } else if (event.fails_task || ((is_error_exit(event) || is_retried) && !is_requested)) {
+            out.push_back({event.time, std::exchange(started_at, {})});
+        }
+    }
+    return out;
 }
 
 WallTime last_event_time(const Allocation& alloc, const std::string& task) {

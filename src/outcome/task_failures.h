@@ -16,6 +16,16 @@ struct TaskFailure {
 /// Returns the earliest failed start or error exit, apart from the exits of tasks that are killed.
 std::optional<TaskFailure> first_failure(const Allocation& alloc);
 
+struct Crash {
+    WallTime time{};
+    /// The start of that run; zero if the task did not start, or the event is no longer kept.
+    WallTime started_at{};
+};
+
+/// Returns the failed starts and the exits that nobody requested, oldest first. An exit with code 0
+/// counts if the task was expected to keep running.
+std::vector<Crash> crashes_of(const Task& task);
+
 /// Compares an allocation from before its restart with the same one now. Describes a task that has
 /// started again and then exited with an error, or returns "".
 std::string crash_since_restart(const Allocation& before, const Allocation& now);

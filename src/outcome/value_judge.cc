@@ -13,6 +13,8 @@ namespace {
 constexpr Duration kChangeNoticedWithin = seconds(5);
 /// A rollout in which no allocation has its turn for this long waits for missing instances.
 constexpr Duration kRolloutHeldAfter = seconds(10);
+constexpr const char* kUnrelatedOutage = "that did not begin with this value";
+constexpr const char* kUnreadItems = "it does not read these items";
 constexpr const char* kOutageWarning = "outage";
 
 bool has_running(const Allocations& allocs, const std::string& group) {
@@ -39,7 +41,11 @@ Outcome ValueJudge::judge(const ValueView& view, Duration elapsed) {
     NL_ASSERT(!has_ended_);
     elapsed_ = elapsed;
     Outcome out = decide(view);
+    if (out.has_failed() && change_.age) {
+        out.reason += "\nTo go on without this check, pass -detach.";
+    }
     out.notes = std::exchange(notes_, {});
+    has_looked_ = true;
     has_ended_ = !out.is_waiting();
     return out;
 }
@@ -49,8 +55,13 @@ Outcome ValueJudge::decide(const ValueView& view) {
     std::erase_if(readers, [this](const Allocation& one) {
         return !change_.groups.contains(one.group);
     });
-    const ValueProgress progress =
-        progress_of_value(readers, change_.index, change_.age.has_value());
+    has_been_healthy_ |= std::ranges::any_of(readers, [](const Allocation& one) {
+        return one.is_healthy == true || one.rollout.is_healthy == true;
+    });
+    const ValueProgress progress = measure(readers);
+    if (const std::string why = excuse(readers, progress); !why.empty()) {
+        return warn_of_outage(why);
+    }
     if (!progress.failure.empty()) {
         return describe_failure(progress);
     }
@@ -75,7 +86,7 @@ Outcome ValueJudge::decide(const ValueView& view) {
     if (progress.is_open || (has_begun_ && !progress.has_live) || may_be_unnoticed) {
         return waiting();
     }
-    for (const std::string& group : change_.groups) {
+    for (const auto& [group, rule] : change_.groups) {
         if (change_.is_strict && !has_running(readers, group)) {
             if (Outcome outage = judge_outage(view.allocs, group);
                 outage.state != Outcome::State::Succeeded) {
@@ -94,6 +105,79 @@ Outcome ValueJudge::decide(const ValueView& view) {
                   change_.job
               )
     );
+}
+
+ValueProgress ValueJudge::measure(const Allocations& readers) {
+    Allocations relevant = readers;
+    // The next command of a script may set what another task still waits for.
+    const bool lacks_input = std::ranges::any_of(readers, [](const Allocation& one) {
+        return one.is_live() && !missing_input(one).empty();
+    });
+    for (Allocation& alloc : relevant) {
+        if (change_.age && has_worked_with_value(change_, readers, alloc)) {
+            alloc.rollout.has_taken = alloc.replacement.has_failed = false;
+        } else if (change_.is_strict && !lacks_input && starts_with_value(change_, alloc) &&
+                   (alloc.is_live() || !change_.age)) {
+            first_starts_.insert(alloc.id);
+        }
+    }
+    ValueProgress progress = progress_of_value(relevant, change_.index, change_.age.has_value());
+    for (const Allocation& alloc : readers) {
+        if (first_starts_.contains(alloc.id) && progress.failure.empty()) {
+            add_first_start(alloc, progress);
+        }
+    }
+    return progress;
+}
+
+void ValueJudge::add_first_start(const Allocation& alloc, ValueProgress& progress) {
+    const bool has_failed = alloc.status == Allocation::Status::Failed;
+    const bool has_newer_value = alloc.rollout.is_waiting || alloc.rollout.has_taken;
+    if (alloc.rollout.is_healthy == true || has_newer_value || (!alloc.is_live() && !has_failed)) {
+        return;
+    }
+    // The node's own result may be from the time in which the allocation waited for the value.
+    const Duration deadline = change_.groups.at(alloc.group).deadline;
+    const bool is_late = elapsed_ + change_.age.value_or(Duration{}) >= deadline;
+    const bool has_crashed = !alloc.runs() && first_failure(alloc);
+    if (has_failed || has_crashed || is_late) {
+        progress.failure = has_failed || has_crashed
+                               ? "an allocation failed"
+                               : "an allocation is not healthy after " + to_string(deadline);
+        progress.failed_alloc = alloc.id;
+        progress.is_down = has_failed;
+    } else {
+        progress.is_open = progress.is_moving = true;
+    }
+}
+
+/// Returns why the job's state cannot be held against this command, or "".
+std::string ValueJudge::excuse(const Allocations& readers, const ValueProgress& progress) const {
+    const bool is_starting = progress.is_open || !progress.failure.empty();
+    if (is_starting && !change_.missing_item.empty() && !has_been_healthy_) {
+        return fmt::format("it still lacks the item {}", change_.missing_item);
+    }
+    const bool has_group_down = std::ranges::any_of(change_.groups, [&](const auto& group) {
+        const Allocation* newest = newest_of(readers, group.first);
+        return !has_running(readers, group.first) &&
+               (newest == nullptr || newest->status != Allocation::Status::Complete);
+    });
+    // Before this change can have had any effect, the job was already in trouble.
+    const bool is_troubled = is_starting || has_group_down;
+    return change_.is_unread && !has_looked_ && is_troubled ? kUnreadItems : "";
+}
+
+Outcome ValueJudge::warn_of_outage(const std::string& why_harmless) {
+    warn_once(
+        kOutageWarning,
+        fmt::format(
+            "Job \"{0}\" is not healthy, but {1}. To see why: {2} job status {0}",
+            change_.job,
+            why_harmless,
+            change_.program
+        )
+    );
+    return succeeded();
 }
 
 Outcome ValueJudge::describe_failure(const ValueProgress& progress) const {
@@ -127,6 +211,9 @@ Outcome ValueJudge::judge_hold(const ValueProgress& progress) {
     held_since_ = held_since_.value_or(elapsed_);
     if (elapsed_ - *held_since_ < kRolloutHeldAfter) {
         return waiting();
+    }
+    if (progress.has_dead_instance && change_.age) {
+        return warn_of_outage(kUnrelatedOutage);
     }
     if (progress.has_dead_instance) {
         return failed(fmt::format(
@@ -194,6 +281,12 @@ Outcome ValueJudge::judge_outage(const Allocations& allocs, const std::string& g
             fmt::format("Job \"{}\" also reads the variable, but has not been placed.", change_.job)
         );
         return succeeded();
+    }
+    if (change_.is_unread && !has_begun_) {
+        return warn_of_outage(kUnreadItems);
+    }
+    if (change_.age && !has_begun_ && !may_have_begun_with_value(change_, allocs, group)) {
+        return warn_of_outage(kUnrelatedOutage);
     }
     if (newest != nullptr && newest->is_live() && !first_failure(*newest)) {
         return waiting();

@@ -2,6 +2,7 @@
 // Decides whether a job is healthy with a value from `var set`.
 
 #include "outcome/outcome.h"
+#include "outcome/value_history.h"
 #include "outcome/value_progress.h"
 
 #include <set>
@@ -10,24 +11,6 @@ namespace nl::outcome {
 
 /// Long enough for an agent to restart, or for its allocations to be replaced.
 inline constexpr Duration kNodeAwaitedFor = minutes(1);
-
-struct ValueChange {
-    /// For the commands in messages.
-    std::string program{};
-    std::string job{};
-    /// The groups that have a template with change_mode "rollout".
-    std::set<std::string> groups{};
-    /// How long the templates may hold a change back.
-    Duration template_wait{};
-    /// The variable's modify index.
-    std::int64_t index{};
-    /// Set if the command wrote nothing, because the variable got this value so long ago.
-    std::optional<Duration> age{};
-    /// True if a job that is down fails the command.
-    bool is_strict{};
-    /// True if the variable does not belong to this job.
-    bool is_shared{};
-};
 
 struct ValueView {
     Allocations allocs{};
@@ -45,6 +28,10 @@ public:
 
 private:
     Outcome decide(const ValueView& view);
+    ValueProgress measure(const Allocations& readers);
+    void add_first_start(const Allocation& alloc, ValueProgress& progress);
+    std::string excuse(const Allocations& readers, const ValueProgress& progress) const;
+    Outcome warn_of_outage(const std::string& why_harmless);
     Outcome describe_failure(const ValueProgress& progress) const;
     Outcome judge_hold(const ValueProgress& progress);
     Outcome judge_nodes(const std::string& silent);
@@ -55,6 +42,10 @@ private:
     Duration elapsed_;
     std::vector<Note> notes_;
     std::set<std::string> warned_;
+    /// The allocations that started with the value. Their first events may be gone later.
+    std::set<std::string> first_starts_;
+    bool has_been_healthy_{};
+    bool has_looked_{};
     bool has_begun_{};
     bool has_ended_{};
     std::optional<Duration> held_since_;

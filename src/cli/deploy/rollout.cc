@@ -47,7 +47,7 @@ public:
           file_(file),
           deployed_(deployed),
           begun_(now()),
-          judge_({deployed.job, deployed.version, file.name}) {}
+          judge_({deployed.job, deployed.version, file.name, deployed.early_revert}) {}
 
     Result<void> follow() {
         Wait wait(context_.env(), &api_, {.subject = "the deployment"});
@@ -120,9 +120,12 @@ private:
         deployment_ = own == all.end() ? Value() : *own;
         NL_TRY(const Value allocs, api_.get({"job", deployed_.job, "allocations"}));
         allocs_.clear();
+        earlier_.clear();
         for (const Doc alloc : Doc(allocs).list()) {
             if (alloc["JobVersion"].integer() == deployed_.version) {
                 allocs_.push_back(observe_allocation(alloc));
+            } else if (alloc["JobVersion"].integer() < deployed_.version) {
+                earlier_.push_back(observe_allocation(alloc));
             }
         }
         return {};
@@ -157,6 +160,10 @@ private:
                    (any_is("blocked") ||
                     (has_placed_nothing && one["ID"].text() == deployed_.evaluation));
         });
+        Map<outcome::HealthRule> health;
+        for (const Doc group : Doc(job_)["TaskGroups"].list()) {
+            health[group["Name"].text()] = observe_health_rule(group);
+        }
         return {
             .status = observe_status(),
             .description = Doc(deployment_)["StatusDescription"].text(),
@@ -167,6 +174,8 @@ private:
                 unplaced == evaluations.end() ? "" : why_unplaced(Doc(*unplaced)["FailedTGAllocs"]),
             .submitted_at = read_time(Doc(job_)["SubmitTime"]),
             .allocs = allocs_,
+            .earlier = earlier_,
+            .health = std::move(health),
             .failing_check = [this](const outcome::Allocation& alloc
                              ) { return failing_check(alloc); }
         };
@@ -338,12 +347,19 @@ private:
         }
         const Doc check(failing->second);
         const std::int64_t code = check["StatusCode"].integer();
+        // The check that `deploy` adds for the published port belongs to the group.
+        const auto own = std::ranges::find_if(all, [](const auto& entry) {
+            return Doc(entry.second)["Status"].text() == "failure" &&
+                   !Doc(entry.second)["Task"].text().empty();
+        });
         return outcome::FailingCheck{
             .service = check["Service"].text(),
             .status_code = code,
             .output = last_lines(check["Output"].text(), 1),
             .port_mismatch = code == 0 ? wrong_port(alloc, check["Service"].text()) : "",
-            .advice = advice_for_status(code, check)
+            .advice = advice_for_status(code, check),
+            .healthcheck_failed_at =
+                WallTime{own == all.end() ? 0 : seconds(Doc(own->second)["Timestamp"].integer()).ns}
         };
     }
 
@@ -471,6 +487,7 @@ private:
     /// Null until the version has a deployment.
     Value deployment_;
     outcome::Allocations allocs_;
+    outcome::Allocations earlier_;
     /// Ends the message of a failure, if a task's output showed its cause.
     std::string advice_;
     bool has_explained_names_{};

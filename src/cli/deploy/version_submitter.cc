@@ -4,6 +4,7 @@
 #include "cli/follow/observe.h"
 #include "cli/job/job_changed.h"
 #include "cli/requests/wait.h"
+#include "detect/application.h"
 #include "outcome/deployment_judge.h"
 
 #include <algorithm>
@@ -16,7 +17,7 @@ namespace {
 Result<void> wait_for_crashed_services(const Context& context, Api& api, const std::string& job) {
     outcome::RecoveryJudge judge(job);
     outcome::Outcome result;
-    for (Wait wait(context.env(), nullptr, {.subject = "the recovery"});
+    for (Wait wait(context.env(), &api, {.subject = "the recovery"});
          result.is_waiting() && wait.next_round();) {
         NL_TRY(const Value allocs, api.get({"job", job, "allocations"}));
         result = judge.judge(observe_allocations(allocs), wait.elapsed());
@@ -25,6 +26,27 @@ Result<void> wait_for_crashed_services(const Context& context, Api& api, const s
         }
     }
     return result.has_failed() ? failure("{}", result.reason) : Result<void>();
+}
+
+outcome::EarlyRevert early_revert_of(
+    Doc job, const compose::Import* project, const std::set<std::string>& crowded
+) {
+    if (project == nullptr || !job["Meta"][detect::kReleaseMeta].text().empty()) {
+        return {};
+    }
+    outcome::EarlyRevert out{.migrations = project->finite_services};
+    for (const Doc group : job["TaskGroups"].list()) {
+        for (const Doc task : group["Tasks"].list()) {
+            const auto service = project->settings.find(task["Name"].text());
+            if (crowded.contains(group["Name"].text()) && service != project->settings.end() &&
+                service->second.start_period > Duration{}) {
+                out.groups[group["Name"].text()] = {
+                    service->first, service->second.start_period, service->second.retries
+                };
+            }
+        }
+    }
+    return out;
 }
 
 }  // namespace
@@ -36,7 +58,9 @@ Result<bool> has_stable_version(Api& api, const std::string& job) {
     });
 }
 
-Result<void> VersionSubmitter::submit(Value job, const StringMap& images) {
+Result<void> VersionSubmitter::submit(
+    Value job, const StringMap& images, const std::set<std::string>& crowded
+) {
     Value::Map request;
     // A preview omits the source, because resubmitting it would replace the main job.
     if (!context_.flags().given("preview")) {
@@ -78,6 +102,7 @@ Result<void> VersionSubmitter::submit(Value job, const StringMap& images) {
             )
         );
     } else if (!is_settled) {
+        registered_->early_revert = early_revert_of(stored, project_, crowded);
         NL_TRY_VOID(follow_version(context_, api_, file_, *registered_));
         is_released_ = true;
         NL_TRY_VOID(follow_last_steps(context_, api_, file_, *registered_));

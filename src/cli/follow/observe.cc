@@ -146,6 +146,28 @@ outcome::Allocation observe_allocation(Doc alloc) {
     return out;
 }
 
+outcome::HealthRule observe_health_rule(Doc group) {
+    const auto has_checks = [](Doc owner) {
+        return std::ranges::any_of(owner["Services"].list(), [](Doc service) {
+            return std::ranges::any_of(service["Checks"].list(), [&](Doc check) {
+                return check["OnUpdate"].text_or(service["OnUpdate"].text()) != "ignore";
+            });
+        });
+    };
+    const auto keeps_checks = [&](Doc task) {
+        return has_checks(task) &&
+               (task["Lifecycle"].is_null() || task["Lifecycle"]["Sidecar"].flag());
+    };
+    outcome::HealthRule out{
+        has_checks(group) || std::ranges::any_of(group["Tasks"].list(), keeps_checks)
+    };
+    if (const Doc update = group["Update"]; update["HealthyDeadline"].integer() > 0) {
+        out.min_healthy_time = Duration{update["MinHealthyTime"].integer()};
+        out.deadline = Duration{update["HealthyDeadline"].integer()};
+    }
+    return out;
+}
+
 outcome::Allocations observe_allocations(Doc list) {
     outcome::Allocations out;
     for (const Doc alloc : list.list()) {

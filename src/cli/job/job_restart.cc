@@ -2,15 +2,17 @@
 
 #include "cli/context.h"
 #include "cli/follow/observe.h"
+#include "cli/job/restart_follow.h"
 #include "cli/output/tables.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/wait.h"
 #include "outcome/task_failures.h"
 
 #include <algorithm>
+#include <chrono>
+#include <future>
 #include <set>
 #include <span>
-#include <thread>
 
 namespace nl::cli {
 
@@ -27,6 +29,8 @@ constexpr int kMostQuestions = 100;
 constexpr std::size_t kConcurrentRestartsMax = 64;
 /// How long the first restarted tasks of a group must keep running before the others stop.
 constexpr Duration kFirstRestartWatchedFor = seconds(3);
+/// How often a restart that its node has not answered yet is checked for what it waits for.
+constexpr std::chrono::seconds kWaitExplainedEvery{3};
 
 struct Plan {
     std::size_t batch_size{1};
@@ -42,6 +46,22 @@ struct Plan {
 struct Problem {
     std::string text;
     bool lasting{false};
+};
+
+/// The restart of one allocation's tasks. While `sent` is valid, its thread uses the other members.
+struct InPlace {
+    std::unique_ptr<Api> api;
+    std::string id;
+    Doc group;
+    std::vector<Value> requests;
+    /// The requests before this one have their results.
+    std::size_t next{};
+    bool is_requested{};
+    /// The allocation, and its passing checks, before that request.
+    Value before;
+    Result<std::set<std::string>> checks;
+    /// The error of that request, unless all have succeeded.
+    std::future<Result<void>> sent;
 };
 
 /// Errors: wrong usage.
@@ -147,15 +167,21 @@ public:
                 job_.id
             );
         }
+        const Doc current = Doc(versions_)["Versions"].at(0);
+        selected_ = describe_restarted_job(context_, current, plan_.groups, plan_.tasks);
         if (chosen.empty()) {
+            if (const auto dead =
+                    outcome::judge_dead_instances(selected_, observe_allocations(all));
+                dead.has_failed()) {
+                return failure("{}", dead.reason);
+            }
             context_.line("No allocations to restart");
             return 0;
         }
         const Doc first(*chosen.front());
         if (job_of(first)["Type"].text() == "service" &&
             job_group(job_of(first), first["TaskGroup"].text())["Update"]["Canary"].integer() > 0) {
-            context_.ui().warn("Each allocation stops before it starts again. -rolling avoids that."
-            );
+            context_.ui().warn("Each allocation stops before it starts again. -rolling avoids that.");
         }
         if (plan_.percent) {
             plan_.batch_size = (chosen.size() * plan_.batch_size + 99) / 100;
@@ -173,6 +199,7 @@ private:
         context_.ui().line(context_.ui().bold(fmt::format("==> {}: {}", now(), text)));
     }
     void say(const std::string& text) const { context_.line("    {}: {}", now(), text); }
+    void explain(const std::string& wait) const { context_.error("    {}: {}", now(), wait); }
     void say_if_verbose(const std::string& text) const {
         if (context_.on("verbose")) {
             say(text);
@@ -261,6 +288,18 @@ private:
             if (const Next next = after_batch(here); next != Next::GoOn) {
                 canceled = next == Next::Canceled;
                 break;
+            }
+        }
+        if (all.empty() && !canceled) {
+            const auto result = await_restarted_job(
+                context_,
+                api_,
+                Doc(versions_)["Versions"],
+                selected_,
+                [this](const std::string& text) { explain(text); }
+            );
+            if (!result) {
+                all.push_back({result.error().message});
             }
         }
         if (!all.empty()) {
@@ -362,7 +401,7 @@ private:
     /// Returns when every allocation of the batch is running again, or has failed to.
     std::vector<Problem> restart_batch(std::span<const Value* const> batch) {
         std::vector<std::vector<Problem>> problems(batch.size());
-        std::vector<std::jthread> threads;
+        std::vector<InPlace> restarts(batch.size());
         for (std::size_t i = 0; i < batch.size(); ++i) {
             const Doc alloc(*batch[i]);
             if (context_.on("reschedule")) {
@@ -371,8 +410,8 @@ private:
                 }
                 continue;
             }
-            if (threads.size() >= kConcurrentRestartsMax) {
-                threads[threads.size() - kConcurrentRestartsMax].join();
+            if (i >= kConcurrentRestartsMax) {
+                finish(restarts[i - kConcurrentRestartsMax], problems[i - kConcurrentRestartsMax]);
             }
             auto api = context_.open_api();
             if (!api) {
@@ -381,16 +420,16 @@ private:
             }
             (*api)->use_namespace(api_.settings().namespace_);
             (*api)->allow_long_calls();
-            threads.emplace_back([&found = problems[i],
-                                  own = std::move(*api),
-                                  id = alloc["ID"].text(),
-                                  requests = announce(alloc)] {
-                found = restart_in_place(*own, id, requests);
-            });
+            restarts[i].api = std::move(*api);
+            restarts[i].id = alloc["ID"].text();
+            restarts[i].before = alloc.value();
+            restarts[i].group = job_group(job_of(alloc), alloc["TaskGroup"].text());
+            restarts[i].requests = announce(alloc);
+            send(restarts[i]);
         }
-        threads.clear();
         std::vector<Problem> out;
         for (std::size_t i = 0; i < batch.size(); ++i) {
+            finish(restarts[i], problems[i]);
             for (Problem& problem : problems[i]) {
                 problem.text = fmt::format(
                     "Error restarting allocation \"{}\": {}",
@@ -464,22 +503,60 @@ private:
         return requests;
     }
 
-    /// The node responds to each request when the tasks are running again.
-    static std::vector<Problem> restart_in_place(
-        Api& api, const std::string& alloc, const std::vector<Value>& requests
-    ) {
-        std::vector<Problem> out;
-        for (const Value& request : requests) {
-            const auto answer = api.put({"client", "allocation", alloc, "restart"}, {}, request);
-            if (answer) {
+    /// Sends the remaining requests. The node responds to each when the tasks are running again.
+    static void send(InPlace& restart) {
+        restart.sent = std::async(std::launch::async, [&restart]() -> Result<void> {
+            const std::string& id = restart.id;
+            Api& api = *restart.api;
+            for (; restart.next < restart.requests.size(); ++restart.next) {
+                restart.is_requested = false;
+                if (restart.next > 0) {
+                    NL_TRY(restart.before, api.get({"allocation", id}));
+                }
+                restart.checks = passing_checks(api, restart.group, id);
+                restart.is_requested = true;
+                NL_TRY_VOID(api.put(
+                    {"client", "allocation", id, "restart"}, {}, restart.requests[restart.next]
+                ));
+            }
+            return {};
+        });
+    }
+
+    /// Waits for the results of all requests, and says what takes long.
+    void finish(InPlace& restart, std::vector<Problem>& problems) {
+        const std::string id = cli::short_id(restart.id, context_.id_length());
+        for (std::string last; restart.sent.valid();) {
+            if (restart.sent.wait_for(kWaitExplainedEvery) != std::future_status::ready) {
+                const std::string why = describe_restart_wait(api_, restart.group, restart.id);
+                if (std::exchange(last, why) != why) {
+                    explain(fmt::format("Waiting for allocation \"{}\": {}", id, why));
+                }
                 continue;
             }
-            Problem& problem = out.emplace_back(problem_of(answer.error()));
-            if (const std::string task = Doc(request)["TaskName"].text(); !task.empty()) {
-                problem.text = fmt::format("Failed to restart task \"{}\": {}", task, problem.text);
+            Result<void> result = restart.sent.get();
+            if (!result && restart.is_requested && restart.checks &&
+                is_lost_response(result.error())) {
+                explain(fmt::format(
+                    "Following allocation \"{}\" without a response: {}", id, result.error().message
+                ));
+                result = await_unanswered_restart(
+                    context_, api_, restart.group, restart.before, *restart.checks
+                );
+            }
+            if (!result) {
+                Problem& problem = problems.emplace_back(problem_of(result.error()));
+                const std::string task = Doc(restart.requests.at(restart.next))["TaskName"].text();
+                if (!task.empty()) {
+                    problem.text =
+                        fmt::format("Failed to restart task \"{}\": {}", task, problem.text);
+                }
+            }
+            if (++restart.next < restart.requests.size()) {
+                send(restart);
             }
         }
-        return out;
+        restart.api.reset();
     }
 
     static Problem problem_of(const Error& error) {
@@ -522,9 +599,7 @@ private:
     std::optional<Problem> await_replacement(Doc alloc, std::uint64_t index) {
         const std::string old = alloc["ID"].text();
         std::string current = old;
-        const WaitOptions options{
-            .subject = "this replacement", .timeout = kRestartTimeout, .interval = kPoll
-        };
+        const WaitOptions options{.subject = "this replacement", .timeout = kRestartTimeout, .interval = kPoll};
         Duration next_sign = kStillWaitingEvery;
         for (Wait wait(context_.env(), &api_, options); wait.next_round();) {
             const auto now_it = wait.watch({"allocation", current});
@@ -626,23 +701,16 @@ private:
     FoundJob job_;
     Plan plan_;
     Value versions_;
+    outcome::RestartedJob selected_;
     std::set<std::string> watched_groups_;
 };
 
 /// Has the servers replace the allocations (server/updates/restarts.h), and waits for the result.
 Result<int> restart_rolling(Context& context, Api& api, const std::string& job) {
     for (const char* flag :
-         {"all-tasks",
-          "batch-size",
-          "batch-wait",
-          "group",
-          "task",
-          "no-shutdown-delay",
-          "reschedule"}) {
+         {"all-tasks", "batch-size", "batch-wait", "group", "task", "no-shutdown-delay", "reschedule"}) {
         if (context.flags().given(flag)) {
-            return context.usage_error(
-                fmt::format("The -rolling option cannot be used with -{}", flag)
-            );
+            return context.usage_error(fmt::format("The -rolling option cannot be used with -{}", flag));
         }
     }
     NL_TRY_OR(Value restart, api.put({"job", job, "restart"}), "Error restarting job \"{}\"", job);
@@ -650,11 +718,7 @@ Result<int> restart_rolling(Context& context, Api& api, const std::string& job) 
         "Replacing {}. The restart continues if you interrupt this command.",
         plural(Doc(restart)["Total"].integer(), "allocation")
     );
-    Wait wait(
-        context.env(),
-        &api,
-        {.subject = "the restart", .timeout = kRestartTimeout, .interval = kPoll}
-    );
+    Wait wait(context.env(), &api, {.subject = "the restart", .timeout = kRestartTimeout, .interval = kPoll});
     while (Doc(restart)["Status"].text() == "pending") {
         if (!wait.next_round()) {
             return failure("The restart of job \"{}\" has not finished yet", job);
@@ -734,17 +798,14 @@ void add_job_restart_commands(Registry& registry) {
         .example("job restart -batch-size=20% -batch-wait=30s -on-error=fail web")
         .example("job restart -reschedule -group api -yes web")
         .bool_flag(
-            "all-tasks", "Restart all tasks in lifecycle order, including those that have finished."
+            "all-tasks",
+            "Restart all tasks in lifecycle order, including those that have finished."
         )
         .text_flag("batch-size", "The number or percentage (20%) of allocations per batch.", "1")
         .text_flag("batch-wait", "The time to wait between batches, or \"ask\" to prompt.", "0s")
         .list_flag("group", "Restart only this group.")
         .list_flag("task", "Restart only this task.")
-        .text_flag(
-            "on-error",
-            "The action after an error: \"ask\" prompts, and \"fail\" stops immediately.",
-            "ask"
-        )
+        .text_flag("on-error", "The action after an error: \"ask\" prompts, and \"fail\" stops immediately.", "ask")
         .bool_flag("no-shutdown-delay", "Do not wait for shutdown_delay.")
         .bool_flag("reschedule", "Stop allocations and have the scheduler replace them.")
         .bool_flag("rolling", "Replace the allocations without taking the service down.")

@@ -2,6 +2,7 @@
 
 #include "cli/follow/observe.h"
 #include "cli/requests/wait.h"
+#include "cli/var/item_use.h"
 #include "outcome/value_judge.h"
 
 #include <algorithm>
@@ -22,20 +23,20 @@ bool keeps_running(Doc job) {
 }
 
 /// Returns the groups that have a template with change_mode "rollout".
-std::set<std::string> groups_with_rollouts(Doc job) {
+Map<outcome::HealthRule> groups_with_rollouts(Doc job) {
     const auto rolls_out = [](const Value& task) {
         return std::ranges::any_of(Doc(task)["Templates"].list(), [](const Value& file) {
             return Doc(file)["ChangeMode"].text() == "rollout";
         });
     };
-    std::set<std::string> out;
+    Map<outcome::HealthRule> out;
     for (const Value& item : job["TaskGroups"].list()) {
         const Doc group(item);
         if (group["Count"].integer() > 0 && std::ranges::any_of(group["Tasks"].list(), rolls_out)) {
-            out.insert(group["Name"].text());
+            out[group["Name"].text()] = observe_health_rule(group);
         }
     }
-    return keeps_running(job) ? out : std::set<std::string>();
+    return keeps_running(job) ? out : Map<outcome::HealthRule>();
 }
 
 /// Returns how long the job's templates may hold a change back.
@@ -62,7 +63,11 @@ outcome::ValueChange describe_change(
         .index = change.index,
         .age = change.age,
         .is_strict = change.is_strict,
-        .is_shared = !(change.path + "/").starts_with("nomad/jobs/" + job["ID"].text() + "/")
+        .is_shared = !(change.path + "/").starts_with("nomad/jobs/" + job["ID"].text() + "/"),
+        .written_at = change.written_at,
+        .has_later_version = job["JobModifyIndex"].integer() > change.index,
+        .is_unread = change.is_strict && !may_read_items(job, change.named),
+        .missing_item = change.is_strict ? missing_item(job, change.path, change.present) : ""
     };
 }
 

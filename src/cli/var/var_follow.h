@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 
 namespace nl::cli {
@@ -17,6 +18,10 @@ struct VariableChange {
     std::optional<Duration> age{};
     /// Fails for a job that is down, and explains a return without waiting. `var put` does neither.
     bool is_strict{};
+    WallTime written_at{};
+    /// The items that the command names, and all that the variable has now. Empty for `var put`.
+    std::set<std::string> named{};
+    std::set<std::string> present{};
 };
 
 /// Waits while allocations are replaced because of the change, unless -detach is set. Returns at

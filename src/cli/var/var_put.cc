@@ -162,9 +162,7 @@ Result<Value::Map> read_arguments(const Context& context, const std::vector<std:
     }
     for (const auto& [name, value] : items) {
         if (value.as_string() == nullptr) {
-            return fail(
-                ErrorCode::InvalidArgument, "the value of item \"{}\" must be a string", name
-            );
+            return fail(ErrorCode::InvalidArgument, "the value of item \"{}\" must be a string", name);
         }
     }
     out.insert_or_assign("Items", with_texts(Value(std::move(items))));
@@ -214,8 +212,7 @@ Result<int> run_put(Context& context) {
 
     const std::string path = Doc(body.contains("Path") ? body.at("Path") : Value()).text();
     if (path.empty()) {
-        return context.usage_error("Unable to determine the variable's path: pass it as an argument"
-        );
+        return context.usage_error("Unable to determine the variable's path: pass it as an argument");
     }
     if (Doc(body.at("Items")).map().empty()) {
         return failure("A variable needs at least one item, written key=value");
@@ -233,9 +230,7 @@ Result<int> run_put(Context& context) {
     if (!check.empty()) {
         const auto parsed = parse_integer(check);
         if (!parsed || *parsed < 0) {
-            return failure(
-                "Invalid -check-index value \"{}\": must be a non-negative integer", check
-            );
+            return failure("Invalid -check-index value \"{}\": must be a non-negative integer", check);
         }
         index = static_cast<std::uint64_t>(*parsed);
     }
@@ -299,6 +294,34 @@ Result<int> run_put(Context& context) {
 
 // ---- single items
 
+/// `stored` is the variable with `items`. Of several items, only those that differ from `before`
+/// count.
+VariableChange describe_item_change(
+    const Context& context, const std::string& path, Doc before, const Value::Map& items, Doc stored
+) {
+    VariableChange out{
+        path, stored["ModifyIndex"].integer(), std::nullopt, true, read_time(stored["ModifyTime"])
+    };
+    for (const auto& entry : items) {
+        out.present.insert(entry.first);
+    }
+    for (std::size_t i = 1; i < context.arguments().size(); ++i) {
+        const std::string word = context.argument(i);
+        out.named.insert(word.substr(0, word.find('=')));
+    }
+    if (items == before["Items"].map()) {
+        out.age = context.env().now() - out.written_at;
+        return out;
+    }
+    const auto is_unchanged = [&](const std::string& key) {
+        return items.contains(key) && items.at(key) == before["Items"][key].value();
+    };
+    if (!std::ranges::all_of(out.named, is_unchanged)) {
+        std::erase_if(out.named, is_unchanged);
+    }
+    return out;
+}
+
 /// Applies `change` to the variable's items with check-and-set, and starts over if another writer
 /// came first. A variable that does not exist has no items.
 Result<int> change_items(
@@ -318,15 +341,14 @@ Result<int> change_items(
         if (items == Doc(current)["Items"].map()) {
             context.line("Variable \"{}\" is unchanged", path);
             // A pipeline that repeats a failed command must fail again.
-            const Duration age = context.env().now() - read_time(Doc(current)["ModifyTime"]);
             return follow_variable_change(
-                context, api, {path, Doc(current)["ModifyIndex"].integer(), age, true}
+                context, api, describe_item_change(context, path, current, items, current)
             );
         }
         const auto written = api.put(
             variable_path(path),
             {{"cas", fmt::format("{}", Doc(current)["ModifyIndex"].integer())}},
-            Value::Map{{"Path", path}, {"Items", std::move(items)}}
+            Value::Map{{"Path", path}, {"Items", items}}
         );
         if (written) {
             context.line(
@@ -336,7 +358,7 @@ Result<int> change_items(
                 Doc(*written)["ModifyIndex"].integer()
             );
             return follow_variable_change(
-                context, api, {path, Doc(*written)["ModifyIndex"].integer(), std::nullopt, true}
+                context, api, describe_item_change(context, path, current, items, *written)
             );
         }
         // The body of a conflict holds the variable's items, so it is never printed.
@@ -345,8 +367,7 @@ Result<int> change_items(
         }
     }
     return failure(
-        "Variable \"{}\" was not changed: it is locked, or {} attempts conflicted with other "
-        "writers. Try again later.",
+        "Variable \"{}\" was not changed: it is locked, or {} attempts conflicted with other writers. Try again later.",
         path,
         kMergeTries
     );
@@ -542,10 +563,8 @@ void add_var_put_commands(Registry& registry) {
         .usage("[options] <path> [<key>=<value>]...")
         .arguments(1, kManyArguments, "at least one argument: <path>")
         .help(
-            "Writes a variable from the given items, or from a specification in a file (@file) or "
-            "on standard\n"
-            "input (-). A value can also be @file or -. Without -force, an existing variable is "
-            "overwritten\n"
+            "Writes a variable from the given items, or from a specification in a file (@file) or on standard\n"
+            "input (-). A value can also be @file or -. Without -force, an existing variable is overwritten\n"
             "only if its modify index matches the one that you give."
         )
         .example("var put app/db user=u password=@secret.txt")
@@ -553,15 +572,9 @@ void add_var_put_commands(Registry& registry) {
         .bool_flag("detach", kDetachFromVariable)
         .bool_flag("force", "Overwrite an existing variable, replacing all its items.")
         .bool_flag("verbose", "Print more details.")
+        .text_flag("check-index", "Write only if the modify index matches this value; 0 requires that the variable is new.")
         .text_flag(
-            "check-index",
-            "Write only if the modify index matches this value; 0 requires that the variable is "
-            "new."
-        )
-        .text_flag(
-            "in",
-            "The specification's format, hcl or json. By default, it is detected from the first "
-            "character."
+            "in", "The specification's format, hcl or json. By default, it is detected from the first character."
         )
         .text_flag("out", "The output format: go-template, hcl, json, none or table.")
         .text_flag("template", "A Go template, with -out go-template.")

@@ -1,0 +1,201 @@
+#include "cli/job/restart_follow.h"
+
+#include "cli/follow/observe.h"
+#include "cli/output/tables.h"
+#include "cli/requests/lookup.h"
+#include "cli/requests/wait.h"
+
+#include <algorithm>
+
+namespace nl::cli {
+namespace {
+
+constexpr Duration kRestartResultPoll = milliseconds(500);
+
+/// A check's result does not say whether it is a warning that deployments accept.
+bool is_ignored_warning(Doc group, Doc result) {
+    const auto ignores_it = [&](Doc owner) {
+        return std::ranges::any_of(owner["Services"].list(), [&](Doc service) {
+            return std::ranges::any_of(service["Checks"].list(), [&](Doc check) {
+                const std::int64_t warning = check["Type"].text() == "script" ? 1 : 429;
+                return check["OnUpdate"].text_or(service["OnUpdate"].text()) == "ignore_warnings" &&
+                       result["StatusCode"].integer() == warning;
+            });
+        });
+    };
+    return ignores_it(group) || std::ranges::any_of(group["Tasks"].list(), ignores_it);
+}
+
+/// Returns what is wrong with each check that counts for deployments, by ID; "" if it passes.
+/// Results from before `since` do not pass.
+Result<StringMap> read_check_problems(
+    Api& api, Doc group, const std::string& alloc, WallTime since = {}
+) {
+    NL_TRY(const Value results, api.get({"client", "allocation", alloc, "checks"}));
+    StringMap out;
+    for (const auto& [id, item] : Doc(results).map()) {
+        const Doc result(item);
+        const bool is_current = result["Timestamp"].integer() >= since.unix_ns / seconds(1).ns;
+        const bool passes =
+            result["Status"].text() == "success" || is_ignored_warning(group, result);
+        if (result["Mode"].text() != "readiness") {
+            out[id] = passes && is_current ? ""
+                                           : fmt::format(
+                                                 "the check of service \"{}\" has not passed",
+                                                 result["Service"].text()
+                                             );
+        }
+    }
+    return out;
+}
+
+std::string first_check_problem(const Result<StringMap>& problems) {
+    if (!problems) {
+        return "its node does not answer: " + problems.error().message;
+    }
+    for (const auto& [id, problem] : *problems) {
+        if (!problem.empty()) {
+            return problem;
+        }
+    }
+    return problems->empty() ? "its checks have not run" : "";
+}
+
+}  // namespace
+
+Result<std::set<std::string>> passing_checks(Api& api, Doc group, const std::string& alloc) {
+    std::set<std::string> out;
+    NL_TRY(
+        const StringMap problems,
+        observe_health_rule(group).has_checks ? read_check_problems(api, group, alloc) : StringMap()
+    );
+    for (const auto& [id, problem] : problems) {
+        if (problem.empty()) {
+            out.insert(id);
+        }
+    }
+    return out;
+}
+
+bool is_lost_response(const Error& error) {
+    // An agent reports a failed restart with status 500, and its own time limit with 504.
+    const bool is_from_agent = error.message.contains("response code: 500") ||
+                               error.message.contains("response code: 429") ||
+                               error.message.contains("the restart goes on");
+    return is_temporary(error) && !is_from_agent;
+}
+
+Result<void> await_unanswered_restart(
+    const Context& context, Api& api, Doc group, Doc before, const std::set<std::string>& checks
+) {
+    const outcome::Allocation earlier = observe_allocation(before);
+    const auto failing_check = [&](const outcome::Allocation& alloc) -> std::string {
+        if (checks.empty() || alloc.tasks.empty()) {
+            return "";
+        }
+        const WallTime started =
+            std::ranges::max_element(alloc.tasks, {}, &outcome::Task::started_at)->started_at;
+        auto problems = read_check_problems(api, group, alloc.id, started);
+        if (problems) {
+            std::erase_if(*problems, [&](const auto& entry) {
+                return !checks.contains(entry.first);
+            });
+        }
+        return first_check_problem(problems);
+    };
+    outcome::Outcome result;
+    for (Wait wait(
+             context.env(), &api, {.subject = "this restart", .interval = kRestartResultPoll}
+         );
+         result.is_waiting() && wait.next_round();) {
+        NL_TRY(const Value now, api.get({"allocation", earlier.id}));
+        result = outcome::judge_unanswered_restart(
+            earlier, observe_allocation(now), failing_check, wait.elapsed()
+        );
+    }
+    return result.has_failed() ? failure("{}", result.reason) : Result<void>();
+}
+
+std::string describe_restart_wait(Api& api, Doc group, const std::string& alloc) {
+    const outcome::Allocation now = observe_allocation(api.get_for_display({"allocation", alloc}));
+    for (const outcome::Task& task : now.tasks) {
+        const bool takes_part =
+            task.state != outcome::Task::State::Dead && !task.started_at.is_zero();
+        if (takes_part && !task.events.empty() &&
+            task.events.back().kind != outcome::Event::Kind::Started) {
+            return fmt::format(
+                "the last event of task \"{}\" is: {}", task.name, task.events.back().text
+            );
+        }
+    }
+    return observe_health_rule(group).has_checks ? "its checks have yet to pass"
+                                                 : "its tasks have yet to restart";
+}
+
+outcome::RestartedJob describe_restarted_job(
+    const Context& context,
+    Doc job,
+    const std::set<std::string>& groups,
+    const std::set<std::string>& tasks
+) {
+    const std::string type = job["Type"].text();
+    outcome::RestartedJob out{
+        std::string(context.program()),
+        job["ID"].text(),
+        job["Version"].integer(),
+        type.starts_with("sys")
+    };
+    for (const Doc group : job["TaskGroups"].list()) {
+        const std::string name = group["Name"].text();
+        const bool has_task =
+            tasks.empty() || std::ranges::any_of(group["Tasks"].list(), [&](Doc task) {
+                return tasks.contains(task["Name"].text());
+            });
+        if (has_task && (groups.empty() || groups.contains(name)) && !job["Stop"].flag()) {
+            out.groups[name] = {
+                group["Count"].integer(),
+                group["Type"].text_or(type).ends_with("batch"),
+                observe_health_rule(group)
+            };
+        }
+    }
+    return out;
+}
+
+Result<void> await_restarted_job(
+    const Context& context,
+    Api& api,
+    Doc versions,
+    const outcome::RestartedJob& selected,
+    const std::function<void(const std::string&)>& say
+) {
+    const auto failing_check = [&](const outcome::Allocation& alloc) -> std::string {
+        // After a failed update, an instance may run a version with other checks.
+        const auto own = std::ranges::find(versions.list(), alloc.version, [](Doc one) {
+            return one["Version"].integer();
+        });
+        const Doc group =
+            job_group(own == versions.list().end() ? versions.at(0) : Doc(*own), alloc.group);
+        return observe_health_rule(group).has_checks
+                   ? first_check_problem(read_check_problems(api, group, alloc.id))
+                   : "";
+    };
+    outcome::RestartJudge judge(selected);
+    outcome::Outcome result;
+    for (Wait wait(context.env(), &api, {.subject = "the start", .interval = kRestartResultPoll});
+         result.is_waiting() && wait.next_round();) {
+        NL_TRY_OR(
+            const Value allocs,
+            api.get({"job", selected.id, "allocations"}),
+            "Error checking the restarted job"
+        );
+        const std::string last = result.reason;
+        result = judge.judge(observe_allocations(allocs), failing_check, wait.elapsed());
+        if (result.is_waiting() && result.reason != last) {
+            say(result.reason);
+        }
+    }
+    return result.has_failed() ? failure("{}", result.reason) : Result<void>();
+}
+
+}  // namespace nl::cli

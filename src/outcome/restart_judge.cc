@@ -1,0 +1,186 @@
+#include "outcome/restart_judge.h"
+
+#include "outcome/task_failures.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+namespace nl::outcome {
+namespace {
+
+/// A node may first wait for the instance's open connections, which adds no event.
+constexpr Duration kRestartNoticedWithin = minutes(1);
+/// The node's own limit, with time for the tasks to stop.
+constexpr Duration kUnansweredRestartEndsWithin = minutes(6);
+
+bool has_died(const Allocation& alloc) {
+    return alloc.status == Allocation::Status::Failed || alloc.status == Allocation::Status::Lost;
+}
+
+bool is_dead_instance(const RestartedJob& job, const Allocations& allocs, const Allocation& dead) {
+    if (!has_died(dead) || dead.has_successor || dead.is_canary ||
+        !job.groups.contains(dead.group)) {
+        return false;
+    }
+    const RestartedGroup& group = job.groups.at(dead.group);
+    std::int64_t present = 0;
+    for (const Allocation& other : allocs) {
+        const bool is_same_instance =
+            job.runs_on_every_node ? other.node == dead.node : other.name == dead.name;
+        const bool is_present = other.is_wanted && !has_died(other) && !other.has_successor;
+        if (other.group != dead.group) {
+            continue;
+        }
+        if (is_same_instance && (other.is_live() || other.create_index > dead.create_index)) {
+            return false;
+        }
+        present += is_present ? 1 : 0;
+    }
+    if (group.runs_to_completion) {
+        return dead.is_wanted && dead.version == job.version;
+    }
+    // The servers also stop a service's failed allocation whose replacement finds no node.
+    return job.runs_on_every_node ? dead.is_wanted : present < group.count;
+}
+
+bool has_crashed_since(const Allocation& before, const Allocation& now) {
+    return std::ranges::any_of(now.tasks, [&](const Task& task) {
+        const std::vector<Crash> crashes = crashes_of(task);
+        return !crashes.empty() && crashes.back().time > last_event_time(before, task.name);
+    });
+}
+
+/// Returns the kinds of the task's events since `before`.
+std::vector<Event::Kind> events_since(const Allocation& before, const Task& task) {
+    std::vector<Event::Kind> out;
+    for (const Event& event : task.events) {
+        if (event.time > last_event_time(before, task.name)) {
+            out.push_back(event.kind);
+        }
+    }
+    return out;
+}
+
+}  // namespace
+
+Outcome judge_dead_instances(const RestartedJob& job, const Allocations& allocs) {
+    std::set<std::string> groups;
+    for (const Allocation& alloc : allocs) {
+        if (!groups.contains(alloc.group) && is_dead_instance(job, allocs, alloc)) {
+            groups.insert(alloc.group);
+        }
+    }
+    if (groups.empty()) {
+        return succeeded();
+    }
+    return failed(fmt::format(
+        "An instance of group \"{}\" has failed, and does not run. To replace it: {} job eval "
+        "-force-reschedule {}",
+        fmt::join(groups, "\" and of \""),
+        job.program,
+        job.id
+    ));
+}
+
+Outcome RestartJudge::judge(
+    const Allocations& allocs, const CheckReader& failing_check, Duration elapsed
+) {
+    Outcome out = judge_dead_instances(job_, allocs);
+    for (const auto& [name, group] : job_.groups) {
+        if (out.has_failed() || !group.health.has_checks || group.runs_to_completion ||
+            passed_.contains(name)) {
+            continue;
+        }
+        Outcome own = judge_group(name, allocs, failing_check, elapsed);
+        if (own.state == Outcome::State::Succeeded) {
+            passed_.insert(name);
+        } else {
+            out = std::move(own);
+        }
+    }
+    NL_ASSERT(!out.is_waiting() || !out.reason.empty());
+    return out;
+}
+
+Outcome RestartJudge::judge_group(
+    const std::string& group,
+    const Allocations& allocs,
+    const CheckReader& failing_check,
+    Duration elapsed
+) {
+    std::string problem;
+    bool have_all_crashed = true;
+    for (const Allocation& alloc : allocs) {
+        if (alloc.group != group || !alloc.is_live() ||
+            std::ranges::any_of(alloc.tasks, &Task::is_paused)) {
+            continue;
+        }
+        const Allocation& first = first_seen_.try_emplace(alloc.id, alloc).first->second;
+        problem = alloc.runs() ? failing_check(alloc) : "its tasks do not run";
+        if (problem.empty()) {
+            return succeeded();
+        }
+        have_all_crashed = have_all_crashed && has_crashed_since(first, alloc);
+    }
+    if (problem.empty()) {
+        return succeeded();
+    }
+    const Duration deadline = job_.groups.at(group).health.deadline;
+    if (!have_all_crashed && elapsed < deadline) {
+        return waiting(fmt::format(
+            "Waiting up to {} for an instance of group \"{}\" to pass its checks",
+            to_string(deadline),
+            group
+        ));
+    }
+    return failed(fmt::format(
+        "No instance of group \"{}\" passes its checks: {}. To see why: {} job status {}",
+        group,
+        have_all_crashed ? "a task has crashed since the restart" : problem,
+        job_.program,
+        job_.id
+    ));
+}
+
+Outcome judge_unanswered_restart(
+    const Allocation& before,
+    const Allocation& now,
+    const CheckReader& failing_check,
+    Duration elapsed
+) {
+    if (!now.is_wanted || has_died(now)) {
+        return failed("the allocation stopped during its restart");
+    }
+    if (std::string crash = crash_since_restart(before, now); !crash.empty()) {
+        return failed(std::move(crash));
+    }
+    bool has_begun = false;
+    bool was_signaled = false;
+    std::string awaited;
+    for (const Task& task : now.tasks) {
+        const std::vector<Event::Kind> events = events_since(before, task);
+        const auto signal =
+            std::ranges::find(events.rbegin(), events.rend(), Event::Kind::RestartSignaled);
+        has_begun = has_begun || !events.empty();
+        was_signaled = was_signaled || signal != events.rend();
+        if (signal != events.rend() &&
+            std::find(events.rbegin(), signal, Event::Kind::Started) == signal) {
+            awaited = fmt::format("task \"{}\" has not started again", task.name);
+        }
+    }
+    if (!was_signaled) {
+        awaited = "the restart has not begun";
+    } else if (awaited.empty()) {
+        awaited = failing_check(now);
+    }
+    if (awaited.empty()) {
+        return succeeded();
+    }
+    return elapsed < (has_begun ? kUnansweredRestartEndsWithin : kRestartNoticedWithin)
+               ? waiting(awaited)
+               : failed(awaited);
+}
+
+}  // namespace nl::outcome

@@ -1,0 +1,67 @@
+#pragma once
+// Decides whether `job restart` has succeeded.
+
+#include "base/value.h"
+#include "outcome/observations.h"
+#include "outcome/outcome.h"
+
+#include <functional>
+#include <set>
+
+namespace nl::outcome {
+
+struct RestartedGroup {
+    std::int64_t count{};
+    bool runs_to_completion{};
+    HealthRule health{};
+};
+
+struct RestartedJob {
+    /// For the commands in messages.
+    std::string program{};
+    std::string id{};
+    std::int64_t version{};
+    bool runs_on_every_node{};
+    /// The selected groups.
+    Map<RestartedGroup> groups{};
+};
+
+/// Describes a check of the allocation that does not pass, or returns "". It costs a request.
+using CheckReader = std::function<std::string(const Allocation&)>;
+
+/// Fails if a wanted instance has failed, and nothing runs in its place.
+Outcome judge_dead_instances(const RestartedJob& job, const Allocations& allocs);
+
+/// Gives the final result, after the last batch. Each group needs one instance that passes its
+/// checks.
+class RestartJudge {
+public:
+    explicit RestartJudge(RestartedJob job) : job_(std::move(job)) {}
+
+    /// `elapsed` is the time since the first call. While it waits, the reason says for what.
+    Outcome judge(const Allocations& allocs, const CheckReader& failing_check, Duration elapsed);
+
+private:
+    Outcome judge_group(
+        const std::string& group,
+        const Allocations& allocs,
+        const CheckReader& failing_check,
+        Duration elapsed
+    );
+
+    RestartedJob job_;
+    /// Earlier crashes do not count, because the restart of another group may have caused them.
+    Map<Allocation> first_seen_;
+    std::set<std::string> passed_;
+};
+
+/// Judges the restart of one allocation in its node's place, if the response was lost. `elapsed` is
+/// the time since then, and `failing_check` covers the checks that passed before.
+Outcome judge_unanswered_restart(
+    const Allocation& before,
+    const Allocation& now,
+    const CheckReader& failing_check,
+    Duration elapsed
+);
+
+}  // namespace nl::outcome
