@@ -518,9 +518,7 @@ Outcome export_log(const Request& request, const PathValues&, const Context& con
 }
 
 constexpr Route kAgentRoutes[] = {
-    {{kGet, "/v1/agent/self", Where::Local, "agent:read", ""},
-     "Read this agent's configuration and status.",
-     agent_self},
+    {{kGet, "/v1/agent/self", Where::Local, "agent:read", ""}, "Read this agent's configuration and status.", agent_self},
     {{kGet, "/v1/agent/members", Where::Local, "node:read", ""},
      "List the servers.",
      members,
@@ -551,8 +549,7 @@ constexpr Route kAgentRoutes[] = {
      export_log,
      {.regional = true}},
     {{kGet, "/v1/metrics", Where::Local, "anon", "format"}, "Read this agent's metrics.", metrics},
-    {{kGet, "/v1/openapi.json", Where::Local, "anon", ""}, "Read this OpenAPI description.", openapi
-    },
+    {{kGet, "/v1/openapi.json", Where::Local, "anon", ""}, "Read this OpenAPI description.", openapi},
 
     {{kGet, "/v1/status/leader", Where::Local, "anon", ""},
      "Read the leader's address.",

@@ -268,7 +268,8 @@ MachineProblems check_docker_disk(
     return {
         {is_full ? "docker-disk-full" : "docker-disk-low",
          fmt::format(
-             "Docker's disk, {}, is {}. Enlarge it, or delete unused images.",
+             "Docker's disk, {}, is {}. Enlarge it, or delete unused images. Those of old "
+             "versions go with `nomad-lite system gc`.",
              directory,
              is_full ? "nearly full, so pulls, builds and containers fail"
                      : "low on space or inodes"
