@@ -158,7 +158,7 @@ export default function RunPage() {
             content={content}
             change={change}
             load={(text) => load({ ...source, text })}
-            complete={(job) => keepDeployed(job, definition, original?.text ?? '')}
+            complete={(job) => keepDeployed(job, definition, original?.text ?? '', latest.current.text)}
             edited={edited}
             done={() => saveDraft(key, undefined)}
           />

@@ -19,3 +19,20 @@ test('an edit of the image applies', () => {
   expect(keepDeployed(other, byDigest, SOURCE)).toEqual(other);
   expect(keepDeployed(parsed, byDigest, `${SOURCE} image = "db:1@sha256:ab"`)).toEqual(parsed);
 });
+
+test('a scaled count stays unless the file has or had one', () => {
+  const counted = (Count: number) => ({ ID: 'shop', TaskGroups: [{ Name: 'db', Count }] }) as unknown as Job;
+  const file = (line: string) => `${SOURCE}\n  group "db" {\n    ${line}\n  }\n  group "web" {\n    count = 2\n  }`;
+  const countAfter = (original: string, edited: string) =>
+    keepDeployed(counted(1), counted(3), file(original), file(edited)).TaskGroups?.[0]?.Count;
+  expect(countAfter('', '')).toBe(3);
+  expect(countAfter('', 'count = 1')).toBe(1);
+  expect(countAfter('count = 3', '')).toBe(1);
+});
+
+test('values from var set and a GPU of the runtime stay with a new image', () => {
+  const added = { Templates: [{ DestPath: 'secrets/overrides.env' }], Resources: { Devices: [{ Name: 'gpu' }] } };
+  const Config = { image: 'db:2', runtime: 'nvidia' };
+  const registered = job({ Config: { ...Config, image: 'db:1' }, ...added });
+  expect(keepDeployed(job({ Config, Resources: {} }), registered, SOURCE)).toEqual(job({ Config, ...added }));
+});

@@ -3,6 +3,7 @@ import type { Job, Task } from '../../data/types';
 
 const IMAGE_ID = 'nomad-lite.image_id';
 const MARKS = ['deploy_values', 'deploy_released_at', 'deploy_commit'];
+const OVERRIDES = 'secrets/overrides.env';
 const NODE_NAME = /^\$\{node\.unique\.name\}$/;
 
 /** A map option is a list of maps if it was written as a block. */
@@ -27,17 +28,37 @@ function keepInTask(task: Task, old: Task, original: string): void {
   }
 }
 
-/** Returns `job` with what `deploy` added to `registered`, whose source is `original`, for the images that are unchanged. */
-export function keepDeployed(job: Job, registered: Job | undefined, original: string): Job {
+/** Returns true if the group's own body has a count. It goes by indentation, as generated files have it. */
+function hasCount(source: string, group: string): boolean {
+  const body = source.split(/^[ \t]*group\s+/m).find((part) => part.startsWith(`"${group}"`));
+  return body === undefined || /^( {0,6}|\t{1,2})count\s*=/m.test(body);
+}
+
+/** Keeps the values from `var set`, and the GPU that `runtime: nvidia` has reserved. */
+function keepAdditions(task: Task, old: Task, original: string): void {
+  const overrides = old.Templates?.find((one) => one.DestPath === OVERRIDES);
+  if (overrides && !original.includes(OVERRIDES)) task.Templates = [...(task.Templates ?? []), overrides];
+  const body = original.split(/^[ \t]*task\s+/m).find((part) => part.startsWith(`"${task.Name}"`)) ?? '';
+  const isImplicit = task.Config?.runtime === 'nvidia' && !body.includes('device "');
+  if (isImplicit && task.Resources && old.Resources && !task.Resources.Devices?.length)
+    task.Resources.Devices = old.Resources.Devices;
+}
+
+/** Returns `job`, parsed from `edited`, with what `deploy` and `job scale` added to `registered`, whose source is `original`. */
+export function keepDeployed(job: Job, registered: Job | undefined, original: string, edited = original): Job {
   // A generated file names the command. Other sources may compute an image from a variable.
   if (job.ID !== registered?.ID || !original.includes('nomad-lite deploy')) return job;
   const out = structuredClone(job);
   for (const group of out.TaskGroups ?? []) {
     const before = registered.TaskGroups?.find((one) => one.Name === group.Name);
     if (before && !group.Affinities?.length && !original.includes('affinity')) group.Affinities = before.Affinities;
+    const isCounted = group.Count !== 1 || hasCount(original, group.Name) || hasCount(edited, group.Name);
+    if (before && before.Count > 1 && !isCounted) group.Count = before.Count;
     for (const task of group.Tasks ?? []) {
       const old = before?.Tasks?.find((one) => one.Name === task.Name);
-      if (old) keepInTask(task, old, original);
+      if (!old) continue;
+      keepInTask(task, old, original);
+      keepAdditions(task, old, original);
     }
   }
   return out;
