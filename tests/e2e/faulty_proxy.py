@@ -3,6 +3,7 @@ import contextlib
 import http.client
 import http.server
 import re
+import select
 import threading
 from collections import Counter
 from typing import NamedTuple
@@ -16,6 +17,7 @@ class Fault(NamedTuple):
     #: The first request to a route has the number 1.
     number: int
     #: "once" and "always" respond with status 500 in the agent's place. "dropped" lets the agent act, and closes the connection.
+    #: "timeout" responds with status 504 if the agent takes more than a second.
     mode: str
 
 
@@ -28,6 +30,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 self.wfile.write(b"HTTP/1.0 500 Error\r\n\r\nNo cluster leader")
                 return
             agent.request(self.command, self.path, body, {name: value for name, value in self.headers.items() if name.lower() != "host"})
+            if mode == "timeout" and not select.select([agent.sock], [], [], 1)[0]:
+                self.wfile.write(b"HTTP/1.0 504 Gateway Timeout\r\n\r\n")
+                return
             response = agent.getresponse()
             if mode == "dropped":
                 return

@@ -38,7 +38,7 @@ autopilot {
 plugin "docker" {
   config {
     gc {
-      image = false
+      image = %s
     }
     volumes {
       enabled = true
@@ -81,7 +81,8 @@ class Computer(Machine):
     """`faults` maps each part that is broken to the function that repairs it. Nothing repairs a machine that `is_lost`."""
 
     def __init__(self, room, number, is_server):
-        super().__init__(room, f"m{number}", SETTINGS % (room.memory_mb, f"{Path(room.folder).name}-m{number}.slice") + room.settings)
+        settings = SETTINGS % (room.memory_mb, f"{Path(room.folder).name}-m{number}.slice", str(room.collects_images).lower())
+        super().__init__(room, f"m{number}", settings + room.settings)
         self.room, self.number, self.is_server = room, number, is_server
         self.address, self.cable = f"{SUBNET}.{number}", f"v{number}"
         self.faults, self.is_lost = {}, False
@@ -93,10 +94,10 @@ class Computer(Machine):
         self.disk.mkdir(parents=True)
         # The image is sparse, so the space that leave_free() takes costs nothing.
         image = str(self.root / "disk.img")
-        netns.run("truncate", f"--size={DISK_BYTES}", image)
+        netns.run("truncate", f"--size={room.disk_bytes}", image)
         netns.run("mkfs.ext4", "-q", "-m", "0", "-O", "^has_journal", image)
         netns.run("mount", "-o", "loop,nobarrier,noinit_itable", image, str(self.disk))
-        self.leave_free(FREE_BYTES)
+        self.leave_free(room.free_bytes)
         write(self.root, {"resolv.conf": f"nameserver {OUTSIDE}\n", "docker.enabled": ""})
         self.power_on()
         until(f"Docker on {self.name}", lambda: self.sh("docker version", check=False).returncode == 0)
@@ -112,7 +113,8 @@ class Computer(Machine):
         return done
 
     def power_on(self):
-        dockerd = dockerd_command(self.root / "docker", f"--cgroup-parent=/{Path(self.room.folder).name}-{self.name}", "--shutdown-timeout=1", storage=None)
+        directory = (self.disk if self.room.has_docker_on_disk else self.root) / "docker"
+        dockerd = dockerd_command(directory, f"--cgroup-parent=/{Path(self.room.folder).name}-{self.name}", "--shutdown-timeout=1", storage=None)
         dockerd += [CONTAINERD_STORE] if self.room.current_docker else []
         self.boot(SET_UP, SERVICES % " ".join(dockerd), directory=self.room.project)
         peer = f"peer name eth0 address 02:00:00:00:00:{self.number:02x} netns {self.init}"
@@ -188,6 +190,8 @@ class Room(netns.NetCluster):
         self.outside.sh(f"ip link set lo up; ip address add {OUTSIDE}/24 dev br0")
         self.project = write(Path(self.folder, "shop"), {"README": ""})
         self.images, self.settings, self.memory_mb = [], "", MEMORY_MB
+        self.disk_bytes, self.free_bytes, self.collects_images = DISK_BYTES, FREE_BYTES, False
+        self.has_docker_on_disk = False
         # The directory of engines.current_docker(). Without it, the machines run the system's Docker.
         self.current_docker = ""
         self.machine_numbers, self.lock = iter(range(1, 100)), threading.Lock()

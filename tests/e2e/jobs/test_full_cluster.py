@@ -98,6 +98,37 @@ def test_a_system_job_that_a_node_cannot_update_exits_with_2(two_nodes):
     assert run("huge", 2000).returncode == 2
 
 
+def test_a_system_update_names_the_nodes_in_maintenance(two_nodes):
+    def run(memory):
+        job = {**service("agent", memory, Migrate=None, Update={"MinHealthyTime": S}), "Type": "system"}
+        return two_nodes.cli("job", "run", "-json", "-", input=json.dumps({"Job": job}), check=False)
+
+    assert run(100).returncode == 0
+    for node, code in zip(two_nodes.api().get("/v1/nodes"), (0, 2), strict=True):
+        two_nodes.cli("node", "eligibility", "-disable", node["ID"])
+        done = run(101 + code)
+        assert done.returncode == code and node["Name"] in done.stderr and "no room" not in done.stderr
+    assert "completed successfully" not in done.stdout
+
+
+def test_a_system_update_does_not_blame_room_for_an_agent_that_is_down():
+    with Cluster() as cluster:
+        server = cluster.start_servers(1)[0]
+        node = cluster.start_clients(1)[0]
+        server.api().wait_leader()
+        jobs = [{**service("agent", memory, Migrate=None, Update={"MinHealthyTime": S}), "Type": "system"} for memory in (32, 33)]
+        deploy(server.api(), jobs[0])
+        node.kill()
+        done = server.cli("job", "run", "-json", "-", input=json.dumps({"Job": jobs[1]}), check=False)
+        assert done.returncode == 2 and "no room" not in done.stderr
+
+
+def test_a_command_succeeds_with_its_output_closed():
+    with Cluster() as cluster:
+        address = "http://" + cluster.ready().addresses()["http"]
+        assert subprocess.run(["sh", "-c", '"$0" node status -address "$1" >&-', BINARY, address], check=False).returncode == 0
+
+
 def test_a_cancelled_removal_leaves_the_node_as_it_was(two_nodes):
     deploy(two_nodes.api(), service("other"))
     node = deploy(two_nodes.api(), service("web"))
