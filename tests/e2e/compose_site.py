@@ -118,13 +118,13 @@ def without_free_memory(site):
 
 
 @contextlib.contextmanager
-def docker_site(names, network=True, allows_volumes=False, containerd_store=False):
+def docker_site(names, network=True, allows_volumes=False, containerd_store=False, settings=""):
     """Yields the site and its machines. The first is the server, and all publish on port 80."""
     if why := netns.why_not() or usable("docker"):
         pytest.skip(why)
     with Site(len(names) + 1) as site:
         client = 'client {\ncpu_total_compute = 20000\nmemory_total_mb = 20000\npublish {\nhttp = "0.0.0.0:80"\n}\n}\n'
-        hosts = [DockerHost(site.machine_with_engine(name, client, "volumes {\nenabled = true\n}\n" * allows_volumes, containerd_store)) for name in names]
+        hosts = [DockerHost(site.machine_with_engine(name, client + settings, "volumes {\nenabled = true\n}\n" * allows_volumes, containerd_store)) for name in names]
         site.install(network=network)
         if len(names) > 1 and network:
             site.wait_linked()

@@ -9,16 +9,16 @@ from deploy_support import edit, write
 from harness import earlier_release, until
 from private_network import long_test
 
-OLD = earlier_release("fa9d3bb")
 MIGRATE = {"image": "local/app:1", "command": ["sh", "-c", "echo $$(cat /migrations/*) >> /rows/runs"], "volumes": ["./migrations:/migrations:ro", "rows:/rows"]}
 MIGRATIONS = {"migrations/.gitkeep": "", "migrations/1": "users\n"}
 DB = {"image": "local/app:1", "volumes": ["rows:/rows"]}
 WEB = {"image": "local/app:1", "ports": ["8080"], "depends_on": {"migrate": {"condition": "service_completed_successfully"}}}
+GPU = 'plugin "devices" {\nconfig {\ndevice {\nvendor = "nvidia"\ntype = "gpu"\nname = "test"\ninstance {\nid = "GPU-1"\n}\n}\n}\n}\n'
 
 
 @pytest.fixture(scope="module")
 def world():
-    with docker_site("a", allows_volumes=True) as (site, (host,)):
+    with docker_site("a", allows_volumes=True, settings=GPU) as (site, (host,)):
         for number in "12":
             host.make_image(f"local/app:{number}", f"app {number}")
         host.make_image("local/volume:1", "first", "VOLUME /www")
@@ -40,6 +40,9 @@ class Project:
 
     def inside(self, service, script):
         return self.host.inside(self.containers()[service], script)
+
+    def counts(self):
+        return {one["Name"]: one["Count"] for one in self.site.server.api(f"/v1/job/{self.job}")["TaskGroups"]}
 
     def cli(self, *words):
         return self.site.server.cli(*words)
@@ -72,6 +75,18 @@ def test_a_migration_runs_once_in_each_release_also_on_a_full_node(project):
     until("the first image", lambda: project.inside("web", "cat /www/index.html") == "app 1")
     project.cli("job", "scale", project.job, "web", "0")
     assert project.inside("db", "cat /rows/runs") == "users\n" + "users orders\n" * 2 and project.containers()["db"] == first["db"]
+
+
+@long_test
+def test_a_hung_service_that_stopped_first_for_lack_of_room_is_reverted_early(project):
+    web = {"image": "local/app:1", "ports": ["8080"], "healthcheck": {"test": "wget -qO- 127.0.0.1:8080", "interval": "2s", "start_period": "5s"}}
+    project.write(web=web)
+    project.deploy()
+    with without_free_memory(project.site):
+        project.write(web=web | {"command": ["sleep", "600"], "init": True})
+        said = project.deploy(code=1)
+        assert f"job revert {project.job} 0" in said and "raise start_period" in said
+        until("the old version", lambda: project.host.run("docker", "exec", project.containers()["web"], "wget", "-qO-", "127.0.0.1:8080", code=None).stdout)
 
 
 @long_test
@@ -138,7 +153,7 @@ def test_the_remedy_for_the_resolver_keeps_the_data(project):
     write(project.directory, {"nginx.conf": "# resolver 127.0.0.11;"})
     project.deploy()
     project.write({"nginx.conf": "resolver 127.0.0.11;"}, db=DB, proxy={"image": "local/app:1", "volumes": ["./nginx.conf:/nginx.conf:ro"]})
-    assert "-spread=false" in project.deploy(code=1)
+    assert re.search("nginx.conf names .* -spread=false", project.deploy(code=1))
     project.deploy("-spread=false")
     assert project.inside("db", "cat /rows/table") == "row\n" and "127.0.0.11" in project.inside("proxy", "cat /etc/resolv.conf")
 
@@ -157,13 +172,99 @@ def test_a_value_that_both_sides_changed_is_refused(project):
     assert project.inside("worker", "echo $KEY $MODE") == "rotated two\n"
 
 
-@pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY does not name fa9d3bb")
-@pytest.mark.parametrize("flags", [[], pytest.param(["-spread=false"], marks=long_test)])
-def test_an_unchanged_project_of_the_last_release_stays_as_it_is(project, flags):
+@pytest.mark.parametrize(("commit", "flags"), [
+    ("fa9d3bb", []), pytest.param("16e6ff0", [], marks=long_test), pytest.param("16e6ff0", ["-spread=false"], marks=long_test)])
+def test_an_unchanged_project_of_an_earlier_release_stays_as_it_is(project, commit, flags):
+    if not (old := earlier_release(commit)):
+        pytest.skip(f"NL_OLD_BINARY does not name {commit}")
     admin = {"image": "local/volume:1", "ports": ["127.0.0.1:3001:8081"], "env_file": ".env"}
-    project.write(MIGRATIONS | {".env": "KEY=one\n"}, db=DB, migrate=MIGRATE, web=WEB, admin=admin)
-    project.host.run(OLD, "deploy", "-replace", *flags, cwd=project.directory)
+    project.write(MIGRATIONS | {".env": "KEY=one\nEMPTY=\n"}, db=DB, migrate=MIGRATE, web=WEB, admin=admin)
+    project.host.run(old, "deploy", "-replace", *flags, cwd=project.directory)
     file = project.directory / f"{project.job}.nomad.hcl"
-    before = project.containers(), file.read_text()
+    before, generated = project.containers(), file.read_text()
+    for text in (generated, generated.replace('job "', '# An edit.\njob "', 1)):
+        file.write_text(text)
+        said = project.deploy()
+        assert "Nothing has changed" in said and "no longer" not in said and project.containers() == before
+
+
+def test_a_release_keeps_what_the_cluster_has_changed_and_names_what_it_takes_away(project):
+    worker = {"image": "local/app:1", "env_file": ".env"}
+    api = {"image": "local/app:1", "environment": {"URL": "${URL}", "KEY": ""}}
+    project.write({".env": "KEY=leaked\nMODE=one\nURL=\nZONE=a\n"}, worker=worker, api=api, site={"image": "local/volume:1"}, cache={"image": "local/volume:1"})
+    project.deploy()
+    project.cli("job", "scale", project.job, "api", "2")
+    assert "deploy the project again" in project.cli("var", "set", "-detach", f"nomad/jobs/{project.job}", "KEY=rotated", "URL=filled").stderr
+    site, cache = {"image": "local/volume:1", "volumes": ["rows:/www"]}, {"image": "local/volume:1", "scale": 2}
+    project.write({".env": "URL=\nZONE=a\n", "dev/nginx.conf": "resolver 127.0.0.11;"}, worker=worker, api=api, site=site, cache=cache)
+    said = project.deploy()
+    assert "worker no longer gets MODE." in said and "site no longer mounts the volume" in said and "return to one replica" in said
+    assert project.inside("worker", "echo $KEY,$MODE,$URL") == "rotated,,filled\n" and project.inside("api", "echo $KEY,$URL") == ",filled\n"
+    assert project.counts() == {"worker": 1, "api": 2, "site": 1, "cache": 2}
     assert "Nothing has changed" in project.deploy()
-    assert (project.containers(), file.read_text()) == before
+
+
+@long_test
+def test_a_deleted_value_returns_with_a_rollback_or_with_var_set(project):
+    project.write({".env": "KEY=first\nMODE=one\n"}, worker={"image": "local/app:1", "env_file": ".env"})
+    project.deploy()
+    write(project.directory, {".env": "MODE=one\n"})
+    project.deploy()
+    project.cli("job", "rollback", project.job)
+    assert project.inside("worker", "echo $KEY") == "first\n"
+    project.deploy()
+    project.cli("var", "set", f"nomad/jobs/{project.job}", "KEY=again")
+    assert project.inside("worker", "echo $KEY") == "again\n"
+
+
+@long_test
+@pytest.mark.parametrize("replicas", [2, 3])
+def test_replicas_win_over_scaling_and_deleting_them_returns_to_one(project, replicas):
+    def deploy(**more):
+        project.write(worker={"image": "local/app:1", **more})
+        return project.deploy("-replace"), project.counts()["worker"]
+
+    deploy()
+    project.cli("job", "scale", project.job, "worker", "3")
+    assert deploy(deploy={"replicas": replicas})[1] == replicas
+    if replicas < 3:
+        project.cli("job", "scale", project.job, "worker", "3")
+    said, count = deploy()
+    assert count == 1 and "falls from 3 to 1" in said
+
+
+@long_test
+def test_the_way_to_keep_an_anonymous_volume_works(project):
+    project.write(db={"image": "local/volume:1"})
+    project.deploy()
+    project.inside("db", "echo row > /www/table")
+    project.write(db={"image": "local/volume:1", "volumes": ["rows:/www"]})
+    name = re.search(r'"name: (\S+)"', project.deploy())[1]
+    edit(project.directory / "compose.yaml", '"rows": {}', f'"rows": {{"name": "{name}"}}')
+    project.deploy()
+    assert project.inside("db", "cat /www/table") == "row\n"
+
+
+@long_test
+def test_only_a_file_that_is_built_in_needs_the_resolver(project):
+    project.write({"proxy/Dockerfile": "FROM local/app:1\nCOPY page /www/\n", "proxy/page": "one"}, proxy={"build": "proxy"}, db=DB)
+    project.deploy()
+    write(project.directory, {"proxy/page": "two", "proxy/dev/nginx.conf": "resolver 127.0.0.11;"})
+    project.deploy()
+    edit(project.directory / "proxy/Dockerfile", "page", ".")
+    assert "proxy/dev/nginx.conf names" in project.deploy(code=1)
+    write(project.directory, {"proxy/.dockerignore": "dev\n"})
+    project.deploy()
+
+
+def test_the_runtime_reserves_only_a_free_gpu(project):
+    def holders(**services):
+        project.write(**services)
+        said = project.deploy("-detach")
+        groups = project.site.server.api(f"/v1/job/{project.job}")["TaskGroups"]
+        return [one["Name"] for one in groups if one["Tasks"][0]["Resources"]["Devices"]], "without a GPU" in said
+
+    plain = {"image": "local/app:1", "runtime": "nvidia"}
+    assert holders(model=DB | plain) == (["model"], False)
+    assert holders(api=plain, model=DB | plain) == (["model"], True)
+    assert holders(model=DB | plain, trainer={"image": "local/app:1", "gpus": "all"}) == (["trainer"], True)
