@@ -74,6 +74,13 @@ Result<std::optional<WalArchive>> WalArchiver::resume(
     child.parent = marker.parent;
     child.base = marker.base;
     child.first = child.last = static_cast<std::int64_t>(head.first);
+    // The store may have refused uploads since the timeline began. A restore to a time in between
+    // must follow this archive, and not its parent.
+    const auto branched =
+        data.files.modify_time("pg_wal/" + wal_history_name(head.current.timeline));
+    if (parent && branched && parent->start_time < branched->unix_ns && *branched < now) {
+        child.start_time = child.end_time = branched->unix_ns;
+    }
     // The parent's end is missing if its spool was deleted. A new base backup is then needed.
     if (parent && parent->last < child.first) {
         NL_TRY(const auto end, unless_missing(store.read_segment(*parent, parent->last)));

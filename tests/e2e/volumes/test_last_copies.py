@@ -37,6 +37,11 @@ def test_a_damaged_database_is_restored_with_the_wal_that_a_full_store_refuses()
             (files / "global/pg_control").unlink()
             said = machine.restore_in_place("-time", moment)
             assert machine.sql(COUNT) == "2" and "The restore uses that WAL" in said, said
+            # The store has never seen this timeline.
+            moment = machine.sql(ORDER, "select now()")
+            machine.sql(ORDER)
+            machine.restore_in_place("-time", moment)
+            assert machine.sql(COUNT) == "3"
             assert "of WAL that the store lacks" in machine.nomad("doctor", code=None)
         until("the upload", lambda: not (files / "pgsql_tmp.before-restore").exists(), TIMEOUT)
         machine.nomad("volume", "backup", "-verify", VOLUME)
