@@ -75,7 +75,7 @@ def test_a_machine_that_drains_at_shutdown_is_not_drained_by_an_upgrade(also_on_
     drains = f"leave_on_terminate = true\nleave_on_interrupt = {also_on_interrupt}\nclient {{\n  drain_on_shutdown {{}}\n}}\n"
     with Site(1) as site:
         a = ManagedMachine(site, "a", f"nl{site.tag}-1", additions=drains)
-        a.run(earlier_release("fa9d3bb") or variant(site.folder, b"older"), "install")
+        a.run(earlier_release("16e6ff0") or variant(site.folder, b"older"), "install")
         until("the node", a.ready_nodes)
         a.run_sleeper("web")
         task = until("the task", lambda: a.run("pgrep", "-fx", "sleep 100000", code=None))

@@ -52,9 +52,9 @@ def test_an_empty_mount_point_takes_no_backup_until_it_is_accepted(tmp_path):
 
 
 @long_test
-@pytest.mark.skipif(not earlier_release("fa9d3bb"), reason="NL_OLD_BINARY does not name fa9d3bb")
+@pytest.mark.skipif(not earlier_release("16e6ff0"), reason="NL_OLD_BINARY does not name 16e6ff0")
 def test_the_store_of_an_earlier_release_is_known_by_its_backups(tmp_path):
-    with Cluster(earlier_release("fa9d3bb")) as cluster:
+    with Cluster(earlier_release("16e6ff0")) as cluster:
         agent = with_first_backup(cluster, tmp_path)
         agent.terminate()
         unmount(tmp_path)
