@@ -1,30 +1,30 @@
 #include "backup/restore_advice.h"
 
 #include "backup/restorability.h"
-#include "server/verdicts/evidence.h"
+#include "compose/value_parsers.h"
 
 namespace nl::backup {
 namespace {
 
 /// Returns the command that repeats the session's restore with `flags`.
 std::string repeated_restore(const BackupSession& session, const std::string& flags) {
-    using server::verdicts::quote_hint_argument;
+    using compose::shell_word;
     const model::BackupOrder& order = session.permit.order;
     std::string out = "nomad-lite volume restore";
     const StringMap& environment = session.host.environment;
     if (const auto ns = environment.find("NOMAD_NAMESPACE");
         ns != environment.end() && ns->second != "default") {
-        out += " -namespace=" + quote_hint_argument(ns->second);
+        out += " -namespace=" + shell_word(ns->second);
     }
-    const std::string node = quote_hint_argument(session.permit.node);
+    const std::string node = shell_word(session.permit.node);
     if (session.facts.restore.replaces_lost) {
         out += " -to " + node;
     } else {
         out += order.type == "host" ? " -replace -node " + node : " -replace -type csi";
     }
-    out += order.from_name == order.name ? "" : " -from " + quote_hint_argument(order.from_name);
+    out += order.from_name == order.name ? "" : " -from " + shell_word(order.from_name);
     out += order.from_type == order.type ? "" : " -from-type " + order.from_type;
-    return fmt::format("{} {} {}", out, flags, quote_hint_argument(order.name));
+    return fmt::format("{} {} {}", out, flags, shell_word(order.name));
 }
 
 }  // namespace

@@ -5,8 +5,8 @@
 #include "backup/volume_copy.h"
 #include "backup/volume_directory.h"
 #include "base/byte_size.h"
+#include "compose/value_parsers.h"
 #include "io/files.h"
-#include "server/verdicts/evidence.h"
 
 #include <algorithm>
 
@@ -50,7 +50,7 @@ void check_kept_files(const std::string& name, const std::string& path, DoctorRe
                  size,
                  name
              ),
-             "sudo rm -r " + server::verdicts::quote_hint_argument(directory)}
+             "sudo rm -r " + compose::shell_word(directory)}
         );
     }
 }
