@@ -66,7 +66,7 @@ services:
     restart: always
     stop_signal: SIGUSR1
     stop_grace_period: 25s
-    command: [sh, -c, "trap 'sleep 14; echo -n saved. >> /data/stops; exit' USR1; echo -n started. >> /data/starts; httpd -f -p 80 -h /data & wait"]
+    command: [sh, -c, "trap 'sleep 14; echo -n saved. >> /data/stops; exit' USR1; echo -n started. | tee -a /data/starts > /data/index.html; httpd -f -p 80 -h /data & wait"]
     ports: ["8080:80"]
     volumes: ["data:/data"]
 volumes: {data: {}}
