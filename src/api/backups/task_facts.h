@@ -50,7 +50,7 @@ struct RestoreFacts {
     std::vector<std::string> failing_series{};
     /// True if the volume takes the place of one on a lost node.
     bool replaces_lost{};
-    /// True if backups that were reported as failed may be passed over.
+    /// True if backups that were reported as failed may be skipped.
     bool skips_failed{};
     /// True if the volume's schedule has a `before` command. Older backups do not record that.
     bool has_before{};
