@@ -186,7 +186,7 @@ TEST(Outputs, OlderRunsGoWhenAllTogetherAreTooLarge) {
     model::OutputOrder order = rig.order(1);
     order.keep_runs = 0;
     // A run has 15 bytes of files, and its summary.
-    order.keep_bytes = 1000;
+    order.keep_bytes = 2000;
     ASSERT_TRUE(rig.keep(order));
     const std::string job = rig.root + "/store/default/train/";
     // Simulate an agent that was killed during a write.
@@ -198,7 +198,7 @@ TEST(Outputs, OlderRunsGoWhenAllTogetherAreTooLarge) {
     ASSERT_TRUE(io::write_file_atomic(whole->path().string() + ".unfinished", "b"));
     model::OutputOrder next = rig.order(2);
     next.keep_runs = 0;
-    next.keep_bytes = 1000;
+    next.keep_bytes = 2000;
     ASSERT_TRUE(rig.keep(next));
     EXPECT_TRUE(fs::exists(job + order.run));
     next = rig.order(3);
