@@ -19,7 +19,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("parallel"
 SEEDS = os.environ.get("NL_DIFFERENTIAL_SEEDS", "1").split()
 FILTERS = ["sort", "sort -rn", "uniq -c", "tac", "cut -c2-", "awk 'NR % 3'", "grep -v 77", "rev", "gzip -n | gunzip"]
 # Each uses the uploaded files in another way, and must not see what other items do to them.
-SOURCES = ['cat "$1"', 'sed -i 1d "$1"; cat "$1"', 'cat "$1" >> notes; cat notes', 'mv data old; cat old/"${1#data/}"', 'gzip "$1"; zcat "$1.gz"']
+SOURCES = ['cat "$1"', 'sed -i 1d "$1" && cat "$1"', 'cat "$1" >> notes && cat notes', 'mv data old && cat old/"${1#data/}"', 'gzip "$1" && zcat "$1.gz"']
 DIRECTORIES = ["data", "data/a b", "data/x/y"]
 MEGABYTE = 1 << 20
 # A pool waits forever for a worker that was killed.
@@ -56,7 +56,7 @@ class Project:
             for name in (f"{number}.source", f"{number}.target"):
                 write(self.directory, {name: name + "\n"})
                 os.utime(self.directory / name, ns=(0, 10**18 + self.random.randrange(2 * 10**9)))
-        self.stages[0] = f"make -s *.target; cat *.target; {self.stages[0]}"
+        self.stages[0] = f"make -s *.target && cat *.target && {self.stages[0]}"
 
     def contents(self):
         return {path.read_bytes(): path for path in self.directory.rglob("*") if path.is_file()}
@@ -64,6 +64,8 @@ class Project:
     def write_script(self, version, buffered_mb=0, scratch_mb=0):
         """Each version gives other results of the same size. The first input also needs that much memory and disk."""
         (self.directory / "step").write_text(f"""export LC_ALL=C
+# A stage that cannot write to a full disk must fail the item.
+set -o pipefail
 [ "$1" = {self.inputs[0]} ] && memory={buffered_mb} disk={scratch_mb}
 mkdir -p "$(dirname "out/${{1#data/}}")"
 head -c ${{disk:-0}}M /dev/zero > scratch && rm scratch || exit
@@ -71,7 +73,7 @@ head -c ${{disk:-0}}M /dev/zero > scratch && rm scratch || exit
 """)
 
     def expected(self):
-        line = 'cp -a . ../copy{#} && cd ../copy{#} && rm -rf out && sh step {} && cp -r out ../expected/ && rm -r "$PWD"'
+        line = 'cp -a . ../copy{#} && cd ../copy{#} && rm -rf out && bash step {} && cp -r out ../expected/ && rm -r "$PWD"'
         (self.directory.parent / "expected").mkdir(exist_ok=True)
         subprocess.run(["parallel", "--will-cite", "--jobs", "1", line, ":::", *self.inputs], cwd=self.directory, check=True)
         return results_in(self.directory.parent / "expected")
@@ -97,7 +99,7 @@ def agent():
 def test_the_results_equal_those_of_gnu_parallel(agent, tmp_path, seed, condition):
     project = Project(f"{seed}/{condition}", tmp_path / "work")
     collected = "out/**/*.csv" if condition == "plain" else "out"
-    array = ("-upload", ".", "-each", "data/**/*.csv", "-collect", collected, "-memory", "48M", "--", "sh", "step")
+    array = ("-upload", ".", "-each", "data/**/*.csv", "-collect", collected, "-memory", "48M", "--", "bash", "step")
 
     for name, add in (("existing", project.add_files_that_results_replace), ("pool", project.use_a_process_pool), ("make", project.use_make)):
         if condition == name or project.random.random() < 0.25:
