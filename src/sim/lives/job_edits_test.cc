@@ -127,7 +127,8 @@ TEST(JobFields, EachChangeHasTheEffectThatItsRowSays) {
         client::TaskSpec after = web.spec_after_reboot();
         before.id = after.id;
         before.job_submitted = after.job_submitted;
-        // The node gives the current timeout with each stop.
+        // The node gives the current signal and timeout with each stop.
+        before.kill_signal = after.kill_signal;
         before.kill_timeout = after.kill_timeout;
         // A task that starts to use the values of a workflow changes in other fields, too.
         after.env.erase("NOMAD_VALUES");
