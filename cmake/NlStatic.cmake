@@ -16,7 +16,7 @@ function(nl_link_statically name dynamic)
   add_executable(${name} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:${dynamic}> $<TARGET_OBJECTS:nl_static_link>)
   set_target_properties(${name} PROPERTIES OUTPUT_NAME ${dynamic} RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/static
     LINK_DEPENDS ${nl_static}/archives.rsp)
-  set(wrapped __cxa_throw dlopen iconv_open getpwnam_r getpwuid_r getgrnam_r getgrouplist getaddrinfo X509_get_default_cert_file X509_get_default_cert_dir)
+  set(wrapped __cxa_throw dlopen iconv_open getpwnam_r getpwuid_r getgrnam_r getspnam_r getgrouplist getaddrinfo X509_get_default_cert_file X509_get_default_cert_dir)
   list(TRANSFORM wrapped PREPEND -Wl,--wrap=)
   set(libraries ${nl_static}/root/usr/lib/${CMAKE_LIBRARY_ARCHITECTURE})
   # Without --gc-sections, libarchive pulls in libxml2, which pulls in 31 MB of ICU.

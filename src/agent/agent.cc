@@ -534,7 +534,8 @@ Result<void> Agent::begin_client() {
     if (client_backend_) {
         client_backend_->set_client(client_.get());
     }
-    return client_->start();
+    NL_TRY_VOID(client_->start());
+    return http_->open_for_members(c, client_->node_id(), client_->node_secret());
 }
 
 std::vector<std::string> Agent::servers_of_client() {

@@ -8,6 +8,7 @@
 #include "agent/http/snapshot_relay.h"
 #include "agent/http/traced_request.h"
 #include "agent/images/registry_frontend.h"
+#include "agent/member_socket.h"
 #include "api/handling/access.h"
 #include "api/task_api.h"
 #include "io/entropy.h"
@@ -188,6 +189,18 @@ Result<void> HttpListeners::open_task_api(const std::string& path) {
     return {};
 }
 
+Result<void> HttpListeners::open_for_members(
+    const Config& config, const Uuid& node, const Uuid& secret
+) {
+    const auto serve = [this](api::Request request, std::shared_ptr<ResponseSink> sink) {
+        handle_client_request(
+            std::move(request), std::move(sink), std::bind_front(&ApiPump::serve, &pump_)
+        );
+    };
+    NL_TRY(members_, open_member_socket(config, pump_, {node, secret, serve}));
+    return {};
+}
+
 Result<void> HttpListeners::reload_tls(const io::http::TlsOptions& tls) {
     return server_ ? server_->reload_tls(tls) : Result<void>();
 }
@@ -200,6 +213,10 @@ void HttpListeners::stop_task_api() {
 }
 
 void HttpListeners::stop() {
+    if (members_) {
+        members_->stop(kResponseGracePeriod);
+        members_.reset();
+    }
     if (server_) {
         registry_->stop();
         server_->stop(kResponseGracePeriod);

@@ -37,6 +37,8 @@ public:
     );
     /// Opens the Task API's Unix socket.
     Result<void> open_task_api(const std::string& path);
+    /// Opens the socket for a team's members, if this node has a team.
+    Result<void> open_for_members(const Config& config, const Uuid& node, const Uuid& secret);
     /// Replaces the certificates. On InvalidArgument, the current ones remain in use.
     Result<void> reload_tls(const io::http::TlsOptions& tls);
     void stop_task_api();
@@ -65,6 +67,7 @@ private:
     std::unique_ptr<io::http::HttpServer> server_;
     /// The HTTP server of the Task API. Null until the first task starts.
     std::unique_ptr<io::http::HttpServer> task_api_;
+    std::unique_ptr<io::http::HttpServer> members_;
 };
 
 }  // namespace nl::agent

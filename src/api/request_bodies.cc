@@ -14,7 +14,7 @@ struct DescribedBody {
 
 constexpr std::string_view kRegistrationBody =
     "{Job Submission:JobSubmission Region:string Namespace:string EnforceIndex:boolean "
-    "JobModifyIndex:integer EvalPriority:integer PolicyOverride:boolean "
+    "JobModifyIndex:integer EvalPriority:integer PolicyOverride:boolean Environment:string "
     "PreserveCounts:boolean PreserveResources:boolean Resume:boolean}";
 
 constexpr DescribedBody kDescribedBodies[] = {

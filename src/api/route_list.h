@@ -46,6 +46,7 @@
     ROWS(invitation_routes)       \
     ROWS(ca_rotation_routes)      \
     ROWS(removed_machine_routes)  \
+    ROWS(submitter_routes)        \
     ROWS(cluster_backup_routes)   \
     ROWS(client_routes)           \
     ROWS(agent_routes)            \

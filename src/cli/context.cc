@@ -122,7 +122,7 @@ int Context::exit_code(const Result<int>& outcome) const {
         ui_.error(outcome.error().message);
     }
     if (!outcome && outcome.error().code == ErrorCode::PermissionDenied &&
-        command_->family == Family::Http) {
+        command_->family == Family::Http && !submits_here(*this)) {
         if (const auto hint = local_token_hint(env(), connection_of(*this)); !hint.empty()) {
             ui_.error(hint);
         }

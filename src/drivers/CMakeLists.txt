@@ -4,7 +4,8 @@ find_package(LibArchive REQUIRED)
 find_package(Protobuf REQUIRED)
 
 # A small program of its own (nl_static_program: src/supervisor).
-nl_static_program(nomad-lite-shim programs/shim_main.cc programs/log_writer.cc programs/stop_recorder.cc ${CMAKE_SOURCE_DIR}/src/supervisor/programs/log_stream.cc)
+nl_static_program(nomad-lite-shim programs/shim_main.cc programs/log_writer.cc programs/stop_recorder.cc programs/launcher.cc programs/device_filter.cc
+  ${CMAKE_SOURCE_DIR}/src/supervisor/programs/log_stream.cc)
 
 # The http driver's program, beside the supervisor's: it shares libraries with the agent, since libcurl comes with many.
 add_executable(nomad-lite-http programs/http_main.cc programs/http_exchange.cc artifacts/egress.cc

@@ -13,7 +13,7 @@ namespace nl::drivers {
 using AddDriver = Result<void>(DriverSetup& setup);
 
 AddDriver add_raw_exec, add_exec, add_exec2, add_java, add_http, add_static, add_wasm, add_qemu, add_docker,
-    add_podman, add_containerd, add_volume_backup, add_mock;
+    add_podman, add_containerd, add_volume_backup, add_user_driver, add_mock;
 
 namespace {
 
@@ -30,6 +30,7 @@ constexpr AddDriver* kDrivers[] = {
     add_podman,
     add_containerd,
     add_volume_backup,
+    add_user_driver,
     add_mock,
 };
 

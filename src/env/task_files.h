@@ -22,6 +22,8 @@ namespace nl::env {
 /// alloc/, alloc/data, alloc/logs, alloc/tmp. Existing ones are kept.
 struct MakeAllocDir {
     Uuid alloc;
+    /// Only the agent's user can enter it, and it has nothing but logs.
+    bool is_private{};
 };
 /// What MakeAllocDir answers if alloc/data did not exist. Otherwise its answer is empty.
 inline constexpr std::string_view kMadeAllocData = "data";

@@ -10,6 +10,7 @@
 namespace nl::install {
 
 inline constexpr const char* kFirstConfig = "/etc/nomad.d/nomad.hcl";
+inline constexpr const char* kTeamConfig = "/etc/nomad.d/nomad-lite-users.hcl";
 
 struct FoundConfig {
     /// The merged configuration of all files in the directory.

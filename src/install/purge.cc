@@ -133,6 +133,7 @@ Result<void> purge(const Machine& machine, const agent::Config& config) {
     NL_TRY_VOID(purge_data(machine));
     NL_TRY_VOID(has_generated_config(machine) ? machine.remove(kFirstConfig) : Result<void>());
     NL_TRY_VOID(machine.remove(kFirstConfig + std::string(".before")));
+    NL_TRY_VOID(machine.remove(kTeamConfig));
     NL_TRY_VOID(machine.remove(kConfigDirectory));
     remove_service_user(machine);
     if (machine.is_real() && is_node(config)) {

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/strings.h"
+#include "model/runs/submitter.h"
 
 #include <algorithm>
 #include <functional>
@@ -10,6 +11,13 @@ namespace nl::policy {
 namespace {
 
 constexpr char kPathMark = '\0';
+
+/// `submit-job` is left out, because it also allows uploads, backups and queries of engines.
+constexpr CapabilitySet kOwnerCapabilities =
+    bit(Capability::ListJobs) | bit(Capability::ReadJob) | bit(Capability::RegisterJob) |
+    bit(Capability::DeregisterJob) | bit(Capability::PurgeJob) | bit(Capability::EvaluateJob) |
+    bit(Capability::ScaleJob) | bit(Capability::ReadLogs) | bit(Capability::AllocExec) |
+    bit(Capability::AllocLifecycle);
 
 std::string variable_name(std::string_view ns, std::string_view path) {
     std::string out(ns);
@@ -167,9 +175,16 @@ std::shared_ptr<const Acl> Acl::compile(std::span<const Policy* const> policies)
     return acl;
 }
 
+std::shared_ptr<const Acl> Acl::with_own_namespace(std::string ns) const {
+    NL_ASSERT(model::is_member_namespace(ns));
+    auto out = std::make_shared<Acl>(*this);
+    out->own_namespace_ = std::move(ns);
+    return out;
+}
+
 bool Acl::is_empty() const {
     constexpr CapabilitySet kAny = ~bit(Capability::Deny);
-    return !management_ && !namespaces_.some(kAny) && !pools_.some(kAny) &&
+    return !management_ && own_namespace_.empty() && !namespaces_.some(kAny) && !pools_.some(kAny) &&
            !host_volumes_.some(kAny) && !variables_.some(kAny) && agent_ == Level::None &&
            node_ == Level::None && operator_ == Level::None && operator_capabilities_ == 0 &&
            quota_ == Level::None && plugin_ == Level::None;
@@ -180,8 +195,12 @@ bool Acl::allows(std::string_view ns, CapabilitySet any_of) const {
         return true;
     }
     any_of &= ~bit(Capability::Deny);
+    const bool owner_may = !own_namespace_.empty() && (any_of & kOwnerCapabilities) != 0;
     if (ns == "*") {
-        return namespaces_.some(any_of);
+        return owner_may || namespaces_.some(any_of);
+    }
+    if (model::is_member_namespace(ns)) {
+        return owner_may && ns == own_namespace_;
     }
     const CapabilitySet* held = namespaces_.find(ns);
     return held != nullptr && (*held & any_of) != 0;
@@ -222,7 +241,7 @@ bool Acl::allows_variable(
         return true;
     }
     // These variables hold the CA's key and the recovery key, which grant full control.
-    if (path.starts_with("nomad/private/")) {
+    if (path.starts_with("nomad/private/") || model::is_member_namespace(ns)) {
         return false;
     }
     const std::string name = variable_name(ns, path);
@@ -275,6 +294,9 @@ std::vector<std::pair<std::string, CapabilitySet>> Acl::variable_rules(
 bool Acl::allows_some_variable(std::string_view ns, VariableCapability capability) const {
     if (management_) {
         return true;
+    }
+    if (model::is_member_namespace(ns)) {
+        return false;
     }
     const auto grants = [&](const Named& rule) {
         const std::string_view name = rule.name;

@@ -36,6 +36,11 @@ public:
     /// May do everything.
     static std::shared_ptr<const Acl> management();
     static std::shared_ptr<const Acl> compile(std::span<const Policy* const> policies);
+    /// Returns a copy that also has an owner's rights in a member's namespace. No policy grants
+    /// anything in such a namespace.
+    std::shared_ptr<const Acl> with_own_namespace(std::string ns) const;
+    /// Empty unless the holder is a member of a team.
+    const std::string& own_namespace() const { return own_namespace_; }
 
     bool is_management() const { return management_; }
     /// Whether no rule allows anything at all.
@@ -97,6 +102,7 @@ private:
     bool covers(Level held, Level asked) const { return management_ || held >= asked; }
 
     bool management_ = false;
+    std::string own_namespace_;
     Rules namespaces_;
     Rules pools_;
     Rules host_volumes_;

@@ -13,6 +13,7 @@
 #include "state/queries/region_jobs.h"
 #include "state/queries/run_values.h"
 #include "state/queries/sticky_disks.h"
+#include "state/queries/trusted_nodes.h"
 
 #include <algorithm>
 #include <functional>
@@ -428,7 +429,8 @@ private:
                 break;
             }
             const std::int64_t since = node.status_updated_at * 1'000'000'000;
-            if (node.status != model::NodeStatus::Down ||
+            // A machine that was off for a weekend must not lose its trust.
+            if (node.status != model::NodeStatus::Down || state::is_trusted_node(snapshot_, node.id) ||
                 (!force_ && !is_old(since, wall_, options_.node_threshold))) {
                 continue;
             }

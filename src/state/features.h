@@ -25,6 +25,7 @@
 //     9  records of stopped allocations and sticky disks; operations that the leader executes;
 //        continuous archiving and restore tests; gangs and paused parents; planned replacements
 //    10  owners, deadlines and results of planned replacements; records of finished items
+//    11  jobs that run as their submitter, with their environments and their owners' namespaces
 
 #include "state/snapshot.h"
 
@@ -34,7 +35,7 @@
 namespace nl::state {
 
 /// The highest level that this binary supports.
-inline constexpr std::uint64_t kFeatureLevel = 10;
+inline constexpr std::uint64_t kFeatureLevel = 11;
 /// Ends every error about a feature that needs a higher level than the cluster's.
 inline constexpr const char* kRaiseLevelAdvice =
     "upgrade all servers, then run `nomad-lite cluster upgrade -finalize`";
@@ -189,6 +190,11 @@ inline bool has_queue_controls(const Snapshot& snapshot) {
 /// Cluster settings may have heartbeat receivers, and the notification kinds of servers.
 inline bool has_cluster_conditions(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 10;
+}
+
+/// Jobs may run as their submitter. Older servers would not protect a member's namespace.
+inline bool has_submitter_jobs(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 11;
 }
 
 }  // namespace nl::state

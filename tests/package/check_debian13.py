@@ -14,7 +14,7 @@ from check_package import ROOT, run
 sys.path.insert(0, str(ROOT / "tools"))
 import virtual_machine  # noqa: E402  # needs the path above
 
-PACKAGES = ("docker.io", "docker-cli", "apparmor", "ufw", "nftables", "iproute2", "procps", "curl", "jq", "busybox-static")
+PACKAGES = ("docker.io", "docker-cli", "apparmor", "ufw", "nftables", "iproute2", "procps", "curl", "jq", "busybox-static", "nfs-kernel-server")
 UNIT = """[Unit]
 After=docker.service
 [Service]

@@ -104,6 +104,54 @@ check_memory_limits() {
   done
 }
 
+as_member() { setpriv --reuid one --regid one --init-groups --reset-env env -C /mnt/one "$@"; }
+here() { exits_with "$1" bash -c "$(declare -f as_member)"'; as_member nomad-lite job submit -here -wait "$@"' - "${@:2}"; }
+has_no_process() { ! pgrep -u one; }
+
+check_team() {
+  step "A team, in a directory on NFS with root_squash"
+  # The machine has only one core.
+  nomad-lite job stop shop process
+  groupadd lab
+  useradd -G lab one
+  install -d -o one -m 700 /srv/share/one
+  exportfs -o rw,root_squash,no_subtree_check 127.0.0.1:/srv/share
+  mount -t nfs -o vers=3,nolock 127.0.0.1:/srv/share /mnt
+  exits_with 2 ls /mnt/one
+  cat >/etc/nomad.d/gpus.hcl <<'END'
+plugin "devices" {
+  config {
+    device {
+      vendor = "acme"
+      type   = "gpu"
+      name   = "x"
+      paths  = ["/dev/full", "/dev/random"]
+    }
+  }
+}
+END
+  nomad-lite cluster upgrade -finalize
+  nomad-lite install -users lab
+  as_member sh -c 'echo "id -un > result" > script; chmod 700 script'
+  here 0 ./script now
+  [ "$(stat -c %U /srv/share/one/result) $(cat /srv/share/one/result)" = "one one" ]
+  here 137 -memory 32M 'dd if=/dev/zero of=/dev/null bs=64M count=1; sleep 1000'
+  grep -q 'out of memory' output
+  here 0 -memory 32M 'cd /sys/fs/cgroup$(cut -d: -f3 /proc/self/cgroup); echo $(cat cpuset.cpus memory.max memory.swap.max)'
+  grep -qx '0 33554432 0' output
+  here 124 -time 1s 'sleep 1000'
+  local opens='for gpu in full random; do head -c 1 /dev/$gpu; done | wc -c'
+  here 0 "$opens"
+  grep -qx 0 output
+  here 0 -gpus 1 "$opens"
+  grep -qx 1 output
+  job=$(as_member nomad-lite job submit -here 'trap "" TERM; setsid -f sleep 1001; sleep 1002')
+  api "/v1/job/$job?namespace=user.one" | jq -e '.Constraints[0].RTarget == "/mnt"'
+  wait_for pgrep -xf 'sleep 1001'
+  as_member nomad-lite job stop "$job"
+  wait_for has_no_process
+}
+
 reboot_under_load() {
   step "Rebooting"
   # A container gets its stop settings when it is created.
@@ -138,6 +186,7 @@ check_after_reboot() {
   grep -q interrupted output
   journalctl -b -1 -u nomad-lite | grep 'the machine is shutting down'
   ufw status | grep 'Status: active'
+  check_team
   step "Passed with $(docker --version) on Linux $(uname -r)"
   ended 0
 }

@@ -5,6 +5,7 @@
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
+#include "model/runs/submitter.h"
 
 #include <sys/resource.h>
 
@@ -70,7 +71,9 @@ void read_overrides(const model::Allocation& alloc, protocol::KeptLogs& about) {
             refuse("log_keep_runs", *text, "50");
         }
     }
-    if (const std::string* text = value("log_forward")) {
+    if (model::is_member_namespace(alloc.namespace_)) {
+        about.forward = "";
+    } else if (const std::string* text = value("log_forward")) {
         about.forward = *text;
     }
 }

@@ -88,6 +88,10 @@ audit::Auth auth_of(const Caller& caller) {
         out.workload =
             fmt::format("{}/{}/{}/{}", task.namespace_, task.job_id, task.group, task.task);
         out.alloc_id = caller.alloc.str();
+    } else if (caller.member) {
+        out.type = "member";
+        out.name = caller.member->name;
+        out.node_id = caller.member->node.str();
     } else if (!caller.node.is_nil()) {
         out.type = "node";
         out.node_id = caller.node.str();

@@ -6,6 +6,7 @@
 #include "api/handling/writing.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "model/runs/submitter.h"
 #include "state/commands/records.h"
 #include "wire/json.h"
 
@@ -70,7 +71,11 @@ Outcome put_namespace(const Request& request, const PathValues& path, const Cont
         return text_response(400, "Namespace name does not match request path");
     }
     std::vector<std::string> problems;
-    if (!is_name(row.name)) {
+    const model::Namespace* old = context.state.namespace_(row.name);
+    if (old != nullptr && model::is_member_namespace(row.name)) {
+        // It may get a quota, but not another owner.
+        row.meta[model::kMemberUidMeta] = StringMap(old->meta)[model::kMemberUidMeta];
+    } else if (!is_name(row.name)) {
         problems.push_back(
             fmt::format("invalid name \"{}\". Must match regex ^[a-zA-Z0-9-]{{1,128}}$", row.name)
         );

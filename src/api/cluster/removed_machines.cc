@@ -5,12 +5,11 @@
 #include "api/handling/writing.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "state/queries/trusted_nodes.h"
 
 namespace nl::api {
 namespace {
 
-/// Each ID has a separate record, so that a check needs no decryption.
-constexpr const char* kRemovedPrefix = "nomad/private/removed/";
 /// A second record marks the machines that were barred by a restore.
 constexpr const char* kSupersededPrefix = "nomad/private/superseded/";
 constexpr std::string_view kNodeNameSuffix = ".node.nomad";
@@ -42,7 +41,7 @@ Outcome revoke_machine(const Request& request, const PathValues&, const Context&
         return text_response(400, "ID must be the complete ID of a node or a server");
     }
     const auto revoke = [id](const Context& now) {
-        return write_mark(kRemovedPrefix + id, now, [](const Context& c) -> Outcome {
+        return write_mark(state::kRemovedMachinePrefix + id, now, [](const Context& c) -> Outcome {
             return write_empty(c.state.index());
         });
     };
@@ -64,14 +63,14 @@ std::string node_certificate_name(const Uuid& node) {
 }
 
 Result<void> check_not_removed(const state::Snapshot& state, const std::string& id) {
-    if (has_internal_record(state, kRemovedPrefix + id)) {
+    if (has_internal_record(state, state::kRemovedMachinePrefix + id)) {
         return fail(ErrorCode::PermissionDenied, "{}", kRemovedMachineError);
     }
     return {};
 }
 
 bool must_stop_machine(const state::Snapshot& state, const std::string& id) {
-    return has_internal_record(state, kRemovedPrefix + id) &&
+    return has_internal_record(state, state::kRemovedMachinePrefix + id) &&
            !has_internal_record(state, kSupersededPrefix + id);
 }
 

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/letters.h"
 #include "crypto/hash.h"
+#include "model/runs/submitter.h"
 #include "policy/identity.h"
 
 #include <algorithm>
@@ -409,6 +410,14 @@ Result<std::shared_ptr<const Caller>> authenticate(
     }
     if (!context.state) {
         return std::unexpected(permission_denied());
+    }
+    if (secret.starts_with(kMemberProofPrefix)) {
+        auto caller = std::make_shared<Caller>();
+        NL_TRY(caller->member, verify_member_proof(secret, context.state));
+        caller->acl = anonymous_caller(context)->acl->with_own_namespace(
+            model::member_namespace(caller->member->name)
+        );
+        return caller;
     }
     if (policy::looks_like_identity(secret)) {
         return workload_caller(secret, context);

@@ -15,6 +15,7 @@
 //     some-ns:CAP            the capability in some namespace; the handler checks which
 //     name:any               any right in the namespace that is the path's first value
 //     own-ns                 a workload identity of the namespace asked for
+//     owner                  the member of a team who owns the namespace asked for
 //     own-node               the node that is the path's first value, by its own secret
 //     alloc:CAP eval:CAP     the capability in the namespace of the allocation, evaluation,
 //     deployment:CAP         deployment or scaling policy that the path's first value names. An
@@ -32,6 +33,7 @@
 // Who is refused is told which of these is missing.
 
 #include "api/context.h"
+#include "api/handling/member_proof.h"
 #include "api/outcome.h"
 #include "api/request.h"
 #include "api/routes.h"
@@ -61,6 +63,8 @@ struct Caller {
     Uuid alloc;
     /// A node that gave its own secret.
     Uuid node;
+    /// A member of a team, whom a trusted node has identified.
+    std::optional<TeamMember> member;
     /// When the token ends; nothing for never.
     std::optional<WallTime> expires;
 };

@@ -6,6 +6,7 @@
 #include "model/allocation/instance_data.h"
 #include "policy/visibility.h"
 #include "state/queries/sticky_disks.h"
+#include "state/queries/trusted_nodes.h"
 
 #include <fmt/format.h>
 
@@ -35,6 +36,7 @@ enum class Scope : unsigned char {
     SomeNamespace,
     NamedNamespace,
     OwnNamespace,
+    Owner,
     OwnNode,
     Alloc,
     Eval,
@@ -89,6 +91,7 @@ Term parse_term(std::string_view text) {
         {"ns:any", Scope::AnyInNamespace},
         {"name:any", Scope::NamedNamespace},
         {"own-ns", Scope::OwnNamespace},
+        {"owner", Scope::Owner},
         {"own-node", Scope::OwnNode},
     };
     static const std::map<std::string_view, Scope> kInNamespace{
@@ -271,6 +274,7 @@ private:
             case Scope::Anyone:
             case Scope::Seen:
             case Scope::OwnNamespace:
+            case Scope::Owner:
             case Scope::OwnNode:
                 return {};
             case Scope::Any:
@@ -416,7 +420,8 @@ private:
             return false;
         }
         const auto alloc = id ? context_.state.alloc(*id) : std::nullopt;
-        return alloc && alloc->node_id() == caller_.node;
+        return alloc && alloc->node_id() == caller_.node &&
+               !state::is_hidden_from_its_node(context_.state, *alloc);
     }
 
     AccessDecision term(const Term& term) const {
@@ -442,6 +447,8 @@ private:
                 return yes(acl().allows_namespace(first()));
             case Scope::OwnNamespace:
                 return yes(caller_.workload && caller_.workload->namespace_ == ns());
+            case Scope::Owner:
+                return yes(acl().own_namespace() == ns());
             case Scope::OwnNode:
                 return yes(!caller_.node.is_nil() && Uuid::parse(first()) == caller_.node);
             case Scope::Alloc:

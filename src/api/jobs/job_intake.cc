@@ -8,6 +8,7 @@
 #include "api/jobs/change_mode_default.h"
 #include "api/jobs/job_cycles.h"
 #include "api/jobs/nomad_clients.h"
+#include "api/jobs/submitter_jobs.h"
 #include "api/jobs/vault_use.h"
 #include "api/regions/elsewhere.h"
 #include "api/status.h"
@@ -22,6 +23,7 @@
 #include "jobspec/validate/validate.h"
 #include "model/runs/external_dependency.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitter.h"
 #include "overlay/jobs.h"
 #include "server/backups/backup_jobs.h"
 #include "server/updates/rollouts.h"
@@ -84,8 +86,11 @@ std::string refused_by_namespace(const model::Job& job, const model::Namespace& 
     std::vector<std::string> modes;
     for (const auto& group : job.task_groups) {
         for (const auto& task : group.tasks) {
-            if (!enables(able.enabled_task_drivers, able.disabled_task_drivers, task.driver)) {
-                drivers.push_back(task.driver);
+            // Outside a team, that driver runs a command as the agent's user.
+            const bool is_raw = task.driver == model::kUserDriver && !model::is_member_namespace(ns.name);
+            const std::string driver = is_raw ? "raw_exec" : task.driver;
+            if (!enables(able.enabled_task_drivers, able.disabled_task_drivers, driver)) {
+                drivers.push_back(driver);
             }
         }
         for (const auto& network : group.networks) {
@@ -432,6 +437,7 @@ Result<void> check_registration(
     const auto refuse = [](std::string text) {
         return std::unexpected(Error{ErrorCode::Internal, std::move(text)});
     };
+    NL_TRY_VOID(check_submitter_job(job, context));
     NL_TRY_VOID(check_created_volumes(job, context));
     const model::Namespace* ns = context.state.namespace_(job.namespace_);
     std::vector<std::string> problems;

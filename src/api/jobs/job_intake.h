@@ -34,6 +34,8 @@ struct JobRequest {
     Value submission;
     /// Of a plan.
     bool diff = false;
+    /// Of a new job that runs as its submitter (model/runs/submitter.h).
+    std::string environment{};
     NL_FIELDS(
         JobRequest,
         (1, job),
@@ -47,7 +49,8 @@ struct JobRequest {
         (9, preserve_resources),
         (10, resume),
         (11, submission),
-        (12, diff)
+        (12, diff),
+        (13, environment)
     )
 };
 

@@ -12,6 +12,7 @@
 #include "api/jobs/job_handlers.h"
 #include "api/jobs/job_intake.h"
 #include "api/jobs/region_jobs.h"
+#include "api/jobs/submitter_jobs.h"
 #include "api/routes.h"
 #include "api/status.h"
 #include "api/volumes/csi_volumes.h"
@@ -200,6 +201,9 @@ Outcome register_with_volumes(
     if (priority != 0 && (priority < 1 || priority > 100)) {
         return text_response(400, "Eval priority must be between 1 and 100 inclusively");
     }
+    if (priority != 0 && caller_of(context).member) {
+        return text_response(400, "a team's members cannot set the priority of an evaluation");
+    }
     if (registration_is_closed(context)) {
         return text_response(403, std::string(kRegistrationDisabled));
     }
@@ -209,10 +213,19 @@ Outcome register_with_volumes(
     NL_TRY_VOID(
         check_job_access(job, bit(Capability::SubmitJob) | bit(Capability::RegisterJob), context)
     );
+    commands::JobRegister command;
+    if (!body.environment.empty()) {
+        const auto retry = [request, path, decisions](const Context& now) {
+            return register_once(request, path, now, decisions);
+        };
+        if (auto waiting = prepare_submitter_job(job, context, retry)) {
+            return std::move(*waiting);
+        }
+        NL_TRY(command.environment, seal_environment(job, body.environment, context));
+    }
     const auto old = context.state.job(job.namespace_, job.id);
     NL_TRY_VOID(check_registration(job, old.get(), context));
     NL_TRY_VOID(check_backlog(job, context));
-    commands::JobRegister command;
     command.enforce_index = body.enforce_index;
     if (command.enforce_index) {
         const auto index = body.job_modify_index;

@@ -15,6 +15,7 @@
 #include "model/allocation/task_event_words.h"
 #include "model/answers/overview.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitter.h"
 #include "server/runs/job_items.h"
 #include "server/verdicts/verdicts.h"
 #include "wire/json.h"
@@ -172,6 +173,7 @@ model::JobRun run_of(const Context& c, const Launch& launch, VisibleVerdicts& ve
     run.trigger = trigger_of(c, job);
     run.submit_time = job.submit_time;
     run.submitter = job.nomad_token_id;
+    run.submitter_name = model::namespace_owner(job.namespace_);
     if (const auto* token = c.state.acl_token(job.nomad_token_id)) {
         run.submitter_name = token->name;
     }

@@ -273,7 +273,7 @@ constexpr Route kJobStepRoutes[] = {
     {{kPut, "/v1/job/{id*}/run/cancel", Where::Leader, "ns:submit-job", "version"},
      "Cancel a run except for its cleanup steps. A second request also cancels those.",
      cancel_run},
-    {{kPut, "/v1/job/{id*}/run/pause", Where::Leader, "ns:submit-job", ""},
+    {{kPut, "/v1/job/{id*}/run/pause", Where::Leader, "ns:submit-job|owner", ""},
      "Pause a run so that no new steps start, or resume it with End.",
      pause_run},
     {{kPut, "/v1/job/{id*}/backfill", Where::Leader, "ns:submit-job", ""},

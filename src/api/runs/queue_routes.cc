@@ -9,6 +9,7 @@
 #include "api/status.h"
 #include "jobspec/step_graph.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitter.h"
 #include "server/evals/parent_gates.h"
 #include "server/evals/queue_answers.h"
 #include "server/evals/queue_report.h"
@@ -33,6 +34,12 @@ constexpr std::uint64_t kQueueJobsMax = 10'000;
 /// The most children in one entry of the log.
 constexpr std::size_t kChildrenAtOnce = 256;
 
+/// The members of a team see each other's rows, which have no commands.
+bool may_see_queue(const Context& context, std::string_view ns) {
+    return may(context, ns, policy::Capability::ReadJob) ||
+           (caller_of(context).member && model::is_member_namespace(ns));
+}
+
 Outcome read_queue(
     const Request& request,
     const Context& context,
@@ -41,7 +48,7 @@ Outcome read_queue(
 ) {
     const std::string wanted = namespace_of(request);
     for (const model::Namespace& ns : context.state.namespaces()) {
-        if (!may(context, ns.name, policy::Capability::ReadJob)) {
+        if (!may_see_queue(context, ns.name)) {
             continue;
         }
         query.readable.insert(ns.name);
@@ -142,7 +149,7 @@ Result<Look> running_jobs(const Context& c, const Query& query) {
         const model::Job& job = alloc.job();
         if (!alloc.holds_resources() || !model::runs_to_completion(job, alloc.group()) ||
             (query.ns != kAllNamespaces && query.ns != job.namespace_) ||
-            !may(c, job.namespace_, policy::Capability::ReadJob)) {
+            !may_see_queue(c, job.namespace_)) {
             continue;
         }
         RunningJob& running = by_job[{job.namespace_, job.id}];
@@ -150,7 +157,8 @@ Result<Look> running_jobs(const Context& c, const Query& query) {
             const model::ACLToken* token = c.state.acl_token(job.nomad_token_id);
             running.namespace_ = job.namespace_;
             running.job_id = job.id;
-            running.submitter_name = token != nullptr ? token->name : "";
+            running.submitter_name =
+                token != nullptr ? token->name : model::namespace_owner(job.namespace_);
             running.start_time = alloc.create_time();
         }
         running.cpu += alloc.takes().cpu;
@@ -372,7 +380,7 @@ constexpr Route kQueueRoutes[] = {
     {{kGet, "/v1/queue/tenants", Where::Leader, "ns:read-job", ""},
      "List the waiting and running batch work of each namespace.",
      list_queue_tenants},
-    {{kPut, "/v1/job/{id*}/children/pause", Where::Leader, "ns:submit-job", ""},
+    {{kPut, "/v1/job/{id*}/children/pause", Where::Leader, "ns:submit-job|owner", ""},
      "Keep a job's children or an array's items from starting, or resume them with End.",
      pause_children,
      {.body = "?{End:boolean}"}},

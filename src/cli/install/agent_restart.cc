@@ -156,7 +156,7 @@ Result<void> AgentRestart::check_feature_level() const {
 
 Value AgentRestart::own_node() const {
     const auto agent = install::running_agent(data_dir_);
-    if (!agent || !install::is_node(*config_) || before_ != Health::Healthy) {
+    if (!agent || !install::is_node(*config_)) {
         return {};
     }
     // A machine without a server has no token, but a node may read itself.
@@ -260,7 +260,7 @@ Result<void> AgentRestart::wait_until_as_before() const {
 Result<void> AgentRestart::run() const {
     const bool was_running = service_->is_running();
     const bool is_on_trial = install::has_unconfirmed_program(*machine_);
-    const Value node = own_node();
+    const Value node = before_ == Health::Healthy ? own_node() : Value();
     const auto alloc_dir = config_->client ? config_->client->alloc_dir : std::nullopt;
     NL_TRY(const auto tasks, install::task_processes(alloc_dir.value_or(data_dir_ + "/alloc")));
     Result<void> started = restart();

@@ -30,13 +30,14 @@ public:
     /// otherwise returns to that program and fails.
     Result<void> run() const;
 
+    /// Returns this machine's node, or null if it has none or the cluster does not respond.
+    Value own_node() const;
+
 private:
     enum class Health : unsigned char { Stopped, Running, Healthy };
 
     Result<std::unique_ptr<Api>> connect() const;
     Health health() const;
-    /// Returns this machine's node, or null if it has none or the cluster does not respond.
-    Value own_node() const;
     void preempt_leaving() const;
     /// Says what became of the tasks. Fails if the node has been drained.
     Result<void> report_tasks(const std::vector<install::TaskProcess>& tasks, Doc node_before)

@@ -10,6 +10,7 @@
 #include "cli/install/leave_cluster.h"
 #include "cli/install/machine_flags.h"
 #include "cli/install/restore.h"
+#include "cli/install/team_setup.h"
 #include "install/accept_invitation.h"
 #include "install/first_config.h"
 #include "install/previous_program.h"
@@ -208,8 +209,10 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
         return {};
     }
     NL_TRY_VOID(check_can_restart(context, service));
+    NL_TRY_VOID(check_team_setup(context, *found));
     const bool is_upgrade = install::is_other_program_installed(machine);
     NL_TRY(const bool is_new, configure_agent(context, machine, *found, service.may_have_flags()));
+    NL_TRY(const bool other_team, configure_team(context, machine));
     NL_TRY(const install::FoundConfig now, install::find_config(machine));
     const agent::Config& config = now.merged;
     const AgentRestart restart(context, machine, service, config);
@@ -245,7 +248,11 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
     }
     const bool has_run = config.managed_tls && io::exists(agent::cluster_files(config).identity());
     NL_TRY_VOID(bring_up(
-        context, machine, service, restart, is_new || other_program || other_service || is_outdated
+        context,
+        machine,
+        service,
+        restart,
+        is_new || other_program || other_service || other_team || is_outdated
     ));
     NL_TRY_VOID(install::confirm_upgrade(machine));
     if (is_outdated) {
@@ -257,6 +264,10 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
     if (config.managed_tls && !by_package && (is_new || !has_run)) {
         print_next_steps(context, config);
     }
+    if (context.flags().given("users") && service.has_manager() && !context.on("no-start")) {
+        NL_TRY_VOID(wait_for_team(context, restart));
+    }
+    describe_team(context, config);
     return {};
 }
 
@@ -285,6 +296,9 @@ Result<int> run_install(Context& context) {
     }
     if (context.on("rollback") && (restores || given("join"))) {
         return context.usage_error("-rollback cannot be used with -join or -restore");
+    }
+    if (context.on("rollback") && context.flags().given("users")) {
+        return context.usage_error("-rollback cannot be used with -users");
     }
     NL_TRY(const install::Machine machine, open_machine(context));
     if (context.on("rollback")) {
@@ -407,6 +421,10 @@ void add_install_commands(Registry& registry) {
             "The file with the recovery key from `cluster backup -key`, or - for standard input."
         )
         .text_flag("backup", "The ID of the backup to restore. Defaults to the newest.")
+        .text_flag(
+            "users",
+            "Let this Unix group's members run `job submit -here`. An empty name turns that off."
+        )
         .text_flag("advertise", "The address at which other machines reach this one.")
         .duration_flag("certificate-ttl", "The lifetime of certificates. Defaults to 90 days.")
         .bool_flag(

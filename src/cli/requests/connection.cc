@@ -4,6 +4,8 @@
 #include "cli/requests/local_agent.h"
 #include "cli/requests/stored_login.h"
 
+#include <algorithm>
+
 namespace nl::cli {
 namespace {
 
@@ -14,6 +16,11 @@ bool is_on(const std::optional<std::string>& value) {
 }
 
 }  // namespace
+
+bool submits_here(const Context& context) {
+    const auto is_here = [](const FlagSpec& flag) { return flag.name == "here"; };
+    return std::ranges::any_of(context.command().flags, is_here) && context.on("here");
+}
 
 Connection connection_of(const Context& context, const std::string& address) {
     const Environment& env = context.env();
@@ -42,9 +49,12 @@ Connection connection_of(const Context& context, const std::string& address) {
     Connection local = out;
     local.api.token.clear();
     use_local_agent(env, local);
-    if (!local.api.token.empty() || !use_stored_login(env, out)) {
+    const bool runs_here = submits_here(context);
+    const bool is_for_this_machine = runs_here && !local.http.address.empty();
+    if (!local.api.token.empty() || is_for_this_machine || !use_stored_login(env, out)) {
         use_local_agent(env, out);
     }
+    use_member_socket(env, out, runs_here);
     if (out.http.address.empty()) {
         out.http.address = kDefaultAddress;
     }

@@ -14,4 +14,7 @@ struct Connection {
 /// `address`, unless it is empty, goes before flags and variables.
 Connection connection_of(const Context& context, const std::string& address = {});
 
+/// Returns true for `job submit -here`, for which no token is of use.
+bool submits_here(const Context& context);
+
 }  // namespace nl::cli

@@ -1,6 +1,10 @@
 #include "cli/requests/local_agent.h"
 
 #include "agent/config/features/managed_settings.h"
+#include "drivers/submitter/team.h"
+#include "model/runs/submitter.h"
+
+#include <unistd.h>
 
 namespace nl::cli {
 namespace {
@@ -35,6 +39,25 @@ void use_local_agent(const Environment& env, Connection& to) {
     }
 }
 
+void use_member_socket(const Environment& env, Connection& to, bool is_required) {
+    const agent::ClusterFiles files = installed_files(env);
+    const std::string socket = files.directory + model::kMemberSocket;
+    if (::geteuid() == 0 || ::access(socket.c_str(), W_OK) != 0) {
+        return;
+    }
+    const std::string addresses = "\n" + env.read_file(files.address()).value_or("");
+    const bool is_local =
+        to.http.address.empty() || addresses.contains("\n" + to.http.address + "\n");
+    const std::string own =
+        model::member_namespace(drivers::find_user_name(::geteuid()).value_or(""));
+    if (is_local && (is_required || to.api.token.empty() || to.api.namespace_ == own)) {
+        to.http = HttpOptions{};
+        to.http.address = "unix://" + socket;
+        to.api.token.clear();
+        to.api.namespace_ = is_required || to.api.namespace_.empty() ? own : to.api.namespace_;
+    }
+}
+
 bool is_local_admin_token(const Environment& env, const std::string& token) {
     return !token.empty() &&
            token == first_line_of(env.read_file(installed_files(env).token()).value_or(""));
@@ -42,6 +65,10 @@ bool is_local_admin_token(const Environment& env, const std::string& token) {
 
 std::string local_token_hint(const Environment& env, const Connection& used) {
     const agent::ClusterFiles files = installed_files(env);
+    if (used.http.address == "unix://" + files.directory + model::kMemberSocket) {
+        return "Without a token, a team's members can run `job submit -here` and manage those "
+               "jobs.";
+    }
     if (!used.api.token.empty() || used.http.ca_cert != files.authority() ||
         env.read_file(files.token())) {
         return "";

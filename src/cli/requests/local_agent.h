@@ -14,6 +14,11 @@ namespace nl::cli {
 /// verification.
 void use_local_agent(const Environment& env, Connection& to);
 
+/// Sends the requests of a team's member through the installed agent's socket, if `to` is for that
+/// agent. A member with a token keeps using it, except in their own namespace or with
+/// `is_required`.
+void use_member_socket(const Environment& env, Connection& to, bool is_required);
+
 /// Returns true if `token` matches the installed agent's admin.token.
 bool is_local_admin_token(const Environment& env, const std::string& token);
 

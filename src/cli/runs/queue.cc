@@ -1,6 +1,7 @@
 #include "cli/runs/queue.h"
 
 #include "cli/output/tables.h"
+#include "model/runs/submitter.h"
 
 #include <cmath>
 
@@ -28,13 +29,22 @@ std::string reservation_text(const Context& context, Doc job) {
                : fmt::format(" (capacity is reserved from {})", context.time(start));
 }
 
+/// The members of a team wait in one queue, so they see all of it.
+Query queue_scope(const Context& context, const Api& api) {
+    const bool is_member = model::is_member_namespace(api.settings().namespace_);
+    return is_member && !context.flags().given("namespace") && context.arguments().empty()
+               ? Query{{"namespace", "*"}}
+               : Query{};
+}
+
 Result<int> run_queue_jobs(Context& context, Api& api) {
     const std::int64_t limit =
         context.flags().given("limit") ? context.flags().integer("limit") : kQueueRowsDefault;
     if (limit < 1) {
         return context.usage_error("-limit must be at least 1");
     }
-    Query query{{"per_page", fmt::format("{}", limit)}};
+    Query query = queue_scope(context, api);
+    query.emplace_back("per_page", std::to_string(limit));
     if (const std::string typed = context.argument(0); !typed.empty()) {
         NL_TRY(const FoundJob found, find_job(context, api, typed));
         query.emplace_back("job", found.id);
@@ -73,7 +83,11 @@ Result<int> run_queue_jobs(Context& context, Api& api) {
 }
 
 Result<int> run_queue_tenants(Context& context, Api& api) {
-    NL_TRY_OR(const Value tenants, api.get({"queue", "tenants"}), "Error reading the queue");
+    NL_TRY_OR(
+        const Value tenants,
+        api.get({"queue", "tenants"}, queue_scope(context, api)),
+        "Error reading the queue"
+    );
     if (context.wants_object()) {
         return context.print_object(tenants);
     }

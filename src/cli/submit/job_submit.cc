@@ -6,6 +6,8 @@
 #include "cli/context.h"
 #include "cli/deploy/image_packer.h"
 #include "cli/deploy/job_images.h"
+#include "cli/submit/here_job.h"
+#include "cli/submit/stop_on_interrupt.h"
 #include "cli/submit/submission.h"
 #include "cli/submit/submitted_files.h"
 #include "cli/submit/submitted_job.h"
@@ -63,8 +65,29 @@ std::string submitted_command_problem(const Context& context) {
     return "";
 }
 
+std::string here_flags_problem(const Context& context) {
+    if (!context.on("here")) {
+        const std::string flag = first_given_flag(context, {"each-line", "node"});
+        return flag.empty() ? "" : fmt::format("Flag -{} requires -here", flag);
+    }
+    if (context.flags().given("each") && context.flags().given("each-line")) {
+        return "Flag -each cannot be combined with -each-line";
+    }
+    const std::string flag =
+        first_given_flag(context, {"upload", "collect", "to", "disk", "image", "driver", "print"});
+    return flag.empty() ? ""
+                        : fmt::format(
+                              "Flag -here uses this directory and environment, so it cannot be "
+                              "combined with -{}",
+                              flag
+                          );
+}
+
 /// Returns what is wrong with the combination of flags and arguments, or "".
 std::string submit_usage_problem(const Context& context) {
+    if (std::string problem = here_flags_problem(context); !problem.empty()) {
+        return problem;
+    }
     const std::string mode = first_given_flag(context, {"attach", "resume"});
     if (context.flags().given("to") && !context.on("wait") && mode != "attach") {
         return "Flag -to requires -wait, because results are downloaded when the command waits";
@@ -73,13 +96,16 @@ std::string submit_usage_problem(const Context& context) {
         if (context.on("print") && context.on("wait")) {
             return "Flag -print submits nothing, so it cannot be combined with -wait";
         }
-        if (context.flags().given("max-parallel") && !context.flags().given("each")) {
+        if (context.flags().given("max-parallel") &&
+            first_given_flag(context, {"each", "each-line"}).empty()) {
             return "Flag -max-parallel requires -each";
         }
         return submitted_command_problem(context);
     }
-    std::string other =
-        first_given_flag(context, {"each", "upload", "collect", "image", "driver", "print", "env"});
+    std::string other = first_given_flag(
+        context,
+        {"each", "each-line", "node", "upload", "collect", "image", "driver", "print", "env"}
+    );
     if (other.empty() && mode == "attach") {
         other = first_given_flag(
             context, {"resume", "cpus", "memory", "time", "gpus", "disk", "retries", "max-parallel"}
@@ -248,7 +274,14 @@ Result<int> register_submitted_job(
     const Context& context, Api& api, const SubmittedJob& submitted, Value::Map request
 ) {
     request["Job"] = submitted.job;
+    std::optional<StopOnInterrupt> interrupt;
+    if (context.on("wait") && runs_as_submitter(submitted.job)) {
+        interrupt.emplace();
+    }
     NL_TRY_OR(const Value reply, api.put({"jobs"}, {}, std::move(request)), "Error submitting job");
+    if (interrupt) {
+        interrupt->watch(context, Doc(submitted.job)["ID"].text());
+    }
     // Standard output belongs to the command, or has only the job's ID.
     if (const std::string warnings = Doc(reply)["Warnings"].text(); !warnings.empty()) {
         context.ui().warn(warnings);
@@ -264,14 +297,26 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
     }
     NL_TRY(const SubmittedFiles files, select_submitted_files(context));
     NL_TRY(Api* const api, context.api());
+    const std::string id =
+        submission_id(context.arguments(), hex_encode(io::random_bytes(kSubmissionSuffixBytes)));
+    if (context.on("here")) {
+        NL_TRY(const HerePlacement placement, place_here(context, *api, files.directory, limits));
+        warn_of_ignored_environment(context, *environment);
+        return register_submitted_job(
+            context,
+            *api,
+            {.job = here_job(context, id, files, placement), .directory = "."},
+            {{"Environment", captured_environment(context, *environment, files.directory)},
+             {"EnforceIndex", true},
+             {"JobModifyIndex", 0}}
+        );
+    }
     NL_TRY(const std::string driver, choose_submission_driver(context, *api));
     Submission submission{
         .command = context.arguments(),
         .inputs = files.inputs,
         .collect = files.collect,
-        .id = submission_id(
-            context.arguments(), hex_encode(io::random_bytes(kSubmissionSuffixBytes))
-        ),
+        .id = id,
         .driver = driver,
         .image = context.text("image"),
         .limits = limits,
@@ -388,6 +433,9 @@ void add_job_submit_commands(Registry& registry) {
             "for the shell. With -each, the command runs once for each input, which replaces {} or "
             "is added as the last argument. A failure is not retried without -retries, but work on "
             "a lost node runs again.\n\n"
+            "With -here, it runs as you, in this directory and environment, on one core with its "
+            "share of the memory. {.} is then the input without its extension, {/} without its "
+            "directory, and {/.} without both. Ctrl-C stops such a job.\n\n"
             "With -wait, a single command prints its output and returns its exit code: 124 if it "
             "timed out, and 137 if it ran out of memory. An array returns 0 if every item "
             "succeeded, and otherwise 1. Both return 2 if no node can run the job, and 3 if it was "
@@ -396,11 +444,18 @@ void add_job_submit_commands(Registry& registry) {
             "-image goes to that queue."
         )
         .example("job submit -wait \"echo hello\"")
+        .example("job submit -here -wait -each 'data/*.csv' -- python fit.py {} out/{/.}.txt")
         .example(
             "job submit -wait -upload . -each 'data/*.csv' -collect 'out/*' -- python3 fit.py {}"
         )
         .example("job submit -wait -memory 8G -resume fit-3fa9c2d1")
         .bool_flag("wait", "Wait for the job, and download its results.")
+        .bool_flag("here", "Run the command as you, in this directory and environment.")
+        .text_flag(
+            "each-line",
+            "With -here, run the command for each line of this file, or - for standard input."
+        )
+        .list_flag("node", "With -here, run on this node, which must share the directory.")
         .text_flag("upload", "Run the command in a copy of this directory.")
         .list_flag(
             "each",
@@ -409,7 +464,9 @@ void add_job_submit_commands(Registry& registry) {
         )
         .list_flag("collect", "Keep the results that match this pattern.")
         .text_flag("to", "Download the results here, instead of into the uploaded directory.")
-        .integer_flag("cpus", "The number of cores for each item. Without it, items share cores.")
+        .integer_flag(
+            "cpus", "The number of cores for each item. Without it or -here, items share cores."
+        )
         .integer_flag(
             "max-parallel",
             "How many items run at once; 0 means all that fit. Without -cpus or -gpus, it defaults "
@@ -418,7 +475,9 @@ void add_job_submit_commands(Registry& registry) {
         .list_flag(
             "env", "A variable for the command, as NAME=VALUE or as the NAME of one of yours."
         )
-        .text_flag("memory", "The memory limit of each item, such as 4G. Defaults to 300M.")
+        .text_flag(
+            "memory", "The memory limit of each item, such as 4G. Defaults to 300M without -here."
+        )
         .duration_flag("time", "The time limit of each item, such as 30m.")
         .integer_flag("gpus", "The number of GPUs for each item.")
         .text_flag("disk", "The disk limit of each item. Defaults to 300M more than the upload.")

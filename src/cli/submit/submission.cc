@@ -19,8 +19,6 @@ constexpr std::string_view kInputMark = "{}";
 constexpr std::string_view kInputOnNode = "${NOMAD_EACH}";
 /// Retries are counted over this time, so it has to be longer than all attempts together.
 constexpr Duration kItemRetryInterval = hours(365 * 24);
-/// Resuming a job and downloading its results need the job.
-constexpr Duration kSubmissionRetention = hours(7 * 24);
 
 Result<std::optional<std::int64_t>> count_flag(
     const Context& context, std::string_view name, std::int64_t least
@@ -272,7 +270,9 @@ std::string submission_id(const std::vector<std::string>& command, std::string_v
     return fmt::format("{}-{}", name.empty() ? "job" : name, suffix);
 }
 
-std::string with_input_references(std::string_view line) {
+std::string with_input_references(
+    std::string_view line, std::span<const model::Placeholder> known
+) {
     // The quotes and command substitutions that are open, by the character that closes each.
     std::string open;
     std::string out;
@@ -280,11 +280,12 @@ std::string with_input_references(std::string_view line) {
         const char inside = open.empty() ? '\0' : open.back();
         const char c = line.front();
         std::size_t length = 1;
-        if (line.starts_with(kInputMark)) {
-            out += inside == '\''  ? "'\"$NOMAD_EACH\"'"
-                   : inside == '"' ? "${NOMAD_EACH}"
-                                   : "\"$NOMAD_EACH\"";
-            line.remove_prefix(kInputMark.size());
+        if (const model::Placeholder* found = model::leading_placeholder(line, known)) {
+            const std::string name(found->variable);
+            out += inside == '\''  ? "'\"$" + name + "\"'"
+                   : inside == '"' ? "${" + name + "}"
+                                   : "\"$" + name + "\"";
+            line.remove_prefix(found->mark.size());
             continue;
         }
         if (!open.empty() && c == inside) {

@@ -2,6 +2,7 @@
 // Turns the flags of `job submit` into an ordinary batch job.
 
 #include "cli/context.h"
+#include "model/runs/placeholders.h"
 
 #include <cstdint>
 #include <optional>
@@ -9,6 +10,9 @@
 #include <vector>
 
 namespace nl::cli {
+
+/// Resuming a job and downloading its results need the job.
+inline constexpr Duration kSubmissionRetention = hours(7 * 24);
 
 /// The resources and limits of each item. Resuming a job can change them.
 struct ItemLimits {
@@ -52,9 +56,12 @@ struct Submission {
 /// Returns a job ID made of the name of the command's script or program, and `suffix`.
 std::string submission_id(const std::vector<std::string>& command, std::string_view suffix);
 
-/// Replaces each `{}` in a shell line with a reference to the item's input that stays one word,
-/// whatever quotes surround it.
-std::string with_input_references(std::string_view line);
+/// Replaces each placeholder in a shell line with a reference to the item's input that stays one
+/// word, whatever quotes surround it.
+std::string with_input_references(
+    std::string_view line,
+    std::span<const model::Placeholder> known = std::span(model::kPlaceholders).first(1)
+);
 
 Result<std::string> submission_file(const Submission& submission);
 /// Parses the submission's `file` into a job for the API.

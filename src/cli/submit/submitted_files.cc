@@ -4,6 +4,7 @@
 #include "cli/job/file_glob.h"
 #include "cli/output/one_line.h"
 #include "drivers/artifacts/extract.h"
+#include "hcl/user_text.h"
 #include "io/files.h"
 #include "model/runs/output.h"
 
@@ -16,6 +17,7 @@ namespace {
 
 /// The servers' limit on the allocations of a run.
 constexpr std::size_t kSubmittedInputsMax = 10'000;
+constexpr std::size_t kInputLineBytesMax = 32U << 10;
 constexpr std::size_t kSubmittedPathWidth = 200;
 
 Result<std::vector<std::string>> read_collect_patterns(const Context& context) {
@@ -108,6 +110,36 @@ Result<std::vector<std::string>> match_inputs(
             "-each matches {} inputs, but a job can have {}: submit them in parts",
             out.size(),
             kSubmittedInputsMax
+        );
+    }
+    return out;
+}
+
+/// As with GNU parallel, a line keeps its spaces, and a repeated line runs again.
+Result<std::vector<std::string>> read_input_lines(const Context& context) {
+    const std::string file = context.text("each-line");
+    const std::string name = file == "-" ? "standard input" : file;
+    NL_TRY_OR(std::string bytes, context.env().read_file(file), "-each-line");
+    NL_TRY_OR(const std::string text, hcl::user_text(std::move(bytes), name), "-each-line");
+    std::vector<std::string> out;
+    const auto lines = strings::split(text, text.contains('\n') ? "\n" : "\r");
+    for (std::size_t i = 0; i < lines.size(); ++i) {
+        const std::string_view line = strings::trim_right(lines[i], "\r");
+        if (line.size() > kInputLineBytesMax || line.contains('\0') || !strings::is_utf8(line)) {
+            return failure(
+                "line {} of {} must be UTF-8 text of at most {} bytes",
+                i + 1,
+                name,
+                kInputLineBytesMax
+            );
+        }
+        if (!strings::trim(line).empty()) {
+            out.emplace_back(line);
+        }
+    }
+    if (out.empty() || out.size() > kSubmittedInputsMax) {
+        return failure(
+            "{} has {} inputs, but a job takes 1 to {}", name, out.size(), kSubmittedInputsMax
         );
     }
     return out;
@@ -227,9 +259,13 @@ Result<SubmittedFiles> select_submitted_files(const Context& context) {
         return failure("-upload takes a directory, but \"{}\" is a file: use -upload .", given);
     }
     NL_TRY(out.collect, read_collect_patterns(context));
-    NL_TRY(out.inputs, match_inputs(context, out.directory, uploads));
+    NL_TRY(
+        out.inputs,
+        context.flags().given("each-line") ? read_input_lines(context)
+                                           : match_inputs(context, out.directory, uploads)
+    );
     if (!uploads) {
-        if (!out.inputs.empty() && !out.inputs.front().starts_with('/')) {
+        if (!context.on("here") && !out.inputs.empty() && !out.inputs.front().starts_with('/')) {
             context.ui().warn(
                 "The command gets only the names of the inputs. To send the files too, add "
                 "-upload ."

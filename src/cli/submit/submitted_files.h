@@ -22,7 +22,7 @@ struct SubmittedFiles {
     std::optional<std::vector<ProjectEntry>> upload{};
 };
 
-/// Reads -upload, -each and -collect. It warns about files that it leaves out.
+/// Reads -upload, -each, -each-line and -collect. It warns about files that it leaves out.
 Result<SubmittedFiles> select_submitted_files(const Context& context);
 
 }  // namespace nl::cli

@@ -5,11 +5,13 @@
 #include "cli/follow/failure.h"
 #include "cli/follow/log_relay.h"
 #include "cli/output/one_line.h"
+#include "cli/requests/connection.h"
 #include "cli/submit/item_watcher.h"
 #include "cli/submit/progress_bar.h"
 #include "cli/submit/result_collector.h"
 #include "compose/value_parsers.h"
 #include "model/runs/submitted.h"
+#include "model/runs/submitter.h"
 
 #include <algorithm>
 #include <csignal>
@@ -40,6 +42,11 @@ public:
             if (context.flags().given(flag)) {
                 general_ += fmt::format(" -{} {}", flag, compose::shell_word(context.text(flag)));
             }
+        }
+        // A member who also has a token would otherwise look in that token's namespace.
+        const std::string ns = connection_of(context).api.namespace_;
+        if (model::is_member_namespace(ns) && !context.flags().given("namespace")) {
+            general_ += " -namespace " + compose::shell_word(ns);
         }
         if (submitted.directory != ".") {
             to_ = " -to " + compose::shell_word(submitted.directory);
@@ -99,6 +106,34 @@ private:
         print_progress(context_, line);
     }
 
+    /// Work that is not replaced waits for its node, however long that takes.
+    Result<Value> next_counts() {
+        constexpr Duration kNodeCheckInterval = seconds(5);
+        const bool waits_for_node = !group_["Disconnect"]["Replace"].is_null() && !group_["Disconnect"]["Replace"].flag();
+        if (waits_for_node && context_.env().now() >= nodes_checked_ + kNodeCheckInterval) {
+            nodes_checked_ = context_.env().now();
+            report_unreachable_nodes();
+        }
+        return watcher_.next();
+    }
+
+    void report_unreachable_nodes() {
+        const Value summary = api_.get_for_display({"job", id_, "summary"});
+        const std::int64_t count = Doc(summary)["Summary"][group_["Name"].text()]["Unknown"].integer();
+        if (std::exchange(unreachable_, count) >= count) {
+            return;
+        }
+        const Value allocs = api_.get_for_display({"job", id_, "allocations"});
+        for (const Doc alloc : Doc(allocs).list()) {
+            if (alloc["ClientStatus"].text() == "unknown") {
+                note(fmt::format(
+                    "Waiting for node {}, which is unreachable but may still run the command. To run it again: {} alloc stop {}",
+                    alloc["NodeName"].text(), context_.program(), alloc["ID"].text()
+                ));
+            }
+        }
+    }
+
     /// Tells the servers that the user sees this failure, so that it alarms no operator.
     void acknowledge_failure(Doc items) {
         if (!is_submitted_ || items["Status"].text() != "failed") {
@@ -120,7 +155,7 @@ private:
         note("Waiting for " + id_ + ".");
         std::int64_t reused = 0;
         while (true) {
-            NL_TRY(const Value response, watcher_.next());
+            NL_TRY(const Value response, next_counts());
             const Doc counts(response);
             if (counts["Reused"].integer() > reused) {
                 reused = counts["Reused"].integer();
@@ -156,7 +191,9 @@ private:
             "To run only the others again:\n  " + next_.resume(raised_limits(items["Items"].list()))
         );
         const Value upgrade = api_.get_for_display({"operator", "upgrade"});
-        if (succeeded > 0 && !Doc(upgrade)["FinalizeTime"].text().empty()) {
+        constexpr std::int64_t kResumeLevel = 10;
+        if (succeeded > 0 && !Doc(upgrade)["FinalizeTime"].text().empty() &&
+            Doc(upgrade)["FeatureLevel"].integer() < kResumeLevel) {
             note(
                 "That runs all items until the upgrade is final, so first run: " +
                 std::string(context_.program()) + " cluster upgrade -finalize"
@@ -192,7 +229,7 @@ private:
     Result<int> follow_command() {
         bool has_ended = false;
         while (!has_ended) {
-            NL_TRY(const Value counts, watcher_.next());
+            NL_TRY(const Value counts, next_counts());
             has_ended = have_items_ended(counts);
             relay_attempts(Doc(counts)["JobVersion"].integer());
         }
@@ -341,6 +378,8 @@ private:
     /// The allocations whose output has been copied or given up.
     std::set<std::string> relayed_;
     bool lacks_output_{};
+    WallTime nodes_checked_{context_.env().now()};
+    std::int64_t unreachable_{};
 };
 
 }  // namespace

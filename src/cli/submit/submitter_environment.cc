@@ -1,5 +1,6 @@
 #include "cli/submit/submitter_environment.h"
 
+#include "base/bytes.h"
 #include "base/strings.h"
 #include "expr/capture_adapter.h"
 
@@ -26,7 +27,7 @@ Result<StringMap> read_env_flags(const Context& context) {
                 "flag -env names {0}, which is not set: export it, or write {0}=VALUE", name
             );
         }
-        if (!strings::is_utf8(*value)) {
+        if (!strings::is_utf8(*value) && !context.on("here")) {
             return failure("the value of -env {} is not valid UTF-8", name);
         }
         out[name] = *value;
@@ -42,7 +43,7 @@ void warn_of_ignored_environment(const Context& context, const StringMap& passed
         const bool is_used = context.text("driver") == "raw_exec" &&
                              (std::ranges::any_of(context.arguments(), names_it) ||
                               (passed.contains("PATH") && names_it(passed.at("PATH"))));
-        if (!path.empty() && !is_used && context.text("image").empty()) {
+        if (!path.empty() && !is_used && !context.on("here") && context.text("image").empty()) {
             context.ui().warn(fmt::format(
                 "The command does not run in your Python environment {}. To bring packages, run "
                 "pip install --target deps, and pass -upload . -env PYTHONPATH=deps.",
@@ -56,9 +57,39 @@ void warn_of_ignored_environment(const Context& context, const StringMap& passed
     if (!context.env().in_is_terminal && ::ioctl(STDIN_FILENO, FIONREAD, &unread) == 0 &&
         unread > 0) {
         context.ui().warn(
-            "The command does not get this standard input. Save it to a file, and pass -upload."
+            context.on("here") ? "The command does not get this standard input. Save it to a file, "
+                                 "or pass -each-line -."
+                               : "The command does not get this standard input. Save it to a file, "
+                                 "and pass -upload."
         );
     }
+}
+
+std::string captured_environment(
+    const Context& context, const StringMap& added, const std::string& directory
+) {
+    StringMap variables;
+    for (char** entry = environ; *entry != nullptr; ++entry) {
+        const auto parts = strings::split(*entry, "=", 2);
+        const std::string_view name = parts.front();
+        // These describe another job, or a session that may end before this job starts.
+        const bool is_stale =
+            (name.starts_with("NOMAD_") && !name.starts_with("NOMAD_LITE_")) ||
+            name.starts_with("SLURM_") || name == "XDG_RUNTIME_DIR" || name == "SSH_AUTH_SOCK" ||
+            (name == "TMPDIR" && !context.env().file_exists(std::string(parts.back())));
+        if (parts.size() == 2 && !is_stale) {
+            variables.emplace(name, parts.back());
+        }
+    }
+    variables.try_emplace("PWD", directory);
+    for (const auto& [name, value] : added) {
+        variables[name] = value;
+    }
+    std::string entries;
+    for (const auto& [name, value] : variables) {
+        entries.append(name).append("=").append(value).push_back('\0');
+    }
+    return base64_encode(entries);
 }
 
 }  // namespace nl::cli

@@ -10,4 +10,9 @@ Result<StringMap> read_env_flags(const Context& context);
 /// Warns of an active Python environment and of piped input. Reads no input, and does not wait.
 void warn_of_ignored_environment(const Context& context, const StringMap& passed);
 
+/// Returns this process's variables and `added` for `-here`, as the servers take them.
+std::string captured_environment(
+    const Context& context, const StringMap& added, const std::string& directory
+);
+
 }  // namespace nl::cli

@@ -12,6 +12,7 @@
 #include "model/job/published_delay.h"
 #include "model/runs/steps.h"
 #include "model/runs/submitted.h"
+#include "model/runs/submitter.h"
 
 #include <algorithm>
 #include <utility>
@@ -116,7 +117,9 @@ void AllocRunner::start(RunnerContext& c, bool previous_ran_here) {
     } else {
         const Ticket ticket = c.tickets.issue(alloc_->id);
         directory_ticket_ = ticket;
-        c.out.files.push_back({ticket, env::MakeAllocDir{alloc_->id}});
+        const bool is_private = group_ != nullptr && group_->tasks.size() == 1 &&
+                                group_->tasks[0].driver == model::kUserDriver;
+        c.out.files.push_back({ticket, env::MakeAllocDir{alloc_->id, is_private}});
         follow_previous(c, previous_ran_here);
         measure_due_ = c.now.instant + kFirstMeasure;
     }

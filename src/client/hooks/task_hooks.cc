@@ -1,6 +1,9 @@
 #include "client/hooks/task_hooks.h"
 
+#include "model/runs/submitter.h"
+
 #include <array>
+#include <span>
 #include <utility>
 
 namespace nl::client {
@@ -10,7 +13,13 @@ std::vector<std::unique_ptr<TaskHook>> make_task_hooks(const HookInputs& inputs)
     constexpr std::array kMakers{NL_TASK_HOOKS(NL_LIST_HOOK)};
 #undef NL_LIST_HOOK
     std::vector<std::unique_ptr<TaskHook>> hooks;
-    for (const auto make : kMakers) {
+    // Root creates no file for such a task, and fetches nothing for it but its environment.
+    constexpr std::array kSubmitterMakers{
+        make_validate_hook, make_logs_hook, make_resources_hook, make_submitter_hook, make_devices_hook
+    };
+    using Makers = std::span<const decltype(kMakers)::value_type>;
+    const bool is_submitters = inputs.task.driver == model::kUserDriver;
+    for (const auto make : is_submitters ? Makers(kSubmitterMakers) : Makers(kMakers)) {
         if (auto hook = make(inputs)) {
             hooks.push_back(std::move(hook));
         }

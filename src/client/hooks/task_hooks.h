@@ -35,6 +35,9 @@ namespace nl::client {
 NL_TASK_HOOKS(NL_DECLARE_HOOK)
 #undef NL_DECLARE_HOOK
 
+/// A task that runs as its submitter has this hook instead of most others.
+std::unique_ptr<TaskHook> make_submitter_hook(const HookInputs& inputs);
+
 /// Creates the hooks that the task needs.
 std::vector<std::unique_ptr<TaskHook>> make_task_hooks(const HookInputs& inputs);
 

@@ -9,6 +9,7 @@
 #include "model/allocation/instance_data.h"
 #include "model/runs/steps.h"
 #include "model/runs/submitted.h"
+#include "model/runs/submitter.h"
 
 #include <algorithm>
 #include <utility>
@@ -341,8 +342,10 @@ void TaskRunner::on_recovered(RunnerContext& c) {
     schedule_due_ = has_schedule() ? Instant{} : Instant::max();
     // A task that ended with its machine counts as running until its driver tells: nothing may
     // be written before the memory for its secrets is there.
-    directory_ticket_ = c.tickets.issue(alloc_->id);
-    c.out.files.push_back({directory_ticket_, task_directory(*alloc_, *task_, true)});
+    if (task_->driver != model::kUserDriver) {
+        directory_ticket_ = c.tickets.issue(alloc_->id);
+        c.out.files.push_back({directory_ticket_, task_directory(*alloc_, *task_, true)});
+    }
     for (const auto& hook : hooks_) {
         hook->recovered(c);
     }
@@ -434,10 +437,12 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
     // that order.
     call(c, CallDestroy{});
     handle_.reset();
+    // A member's output must not reach the servers' log or a notification.
+    const std::string last_error = model::is_member_namespace(alloc_->namespace_) ? "" : exited.last_error;
     if (std::exchange(restart_wanted_, false) && !kill_wanted_) {
         switch (restart_kind_) {
             case RestartKind::Failure:
-                decide(c, restarts_.after_failure(c.now.wall, c.rng), exited.last_error);
+                decide(c, restarts_.after_failure(c.now.wall, c.rng), last_error);
                 return;
             case RestartKind::Wanted:
                 follow(c, {RestartVerdict::Restart, {}, ""});
@@ -454,7 +459,7 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
     }
     if (stopping || kill_wanted_) {
         if (kill_fails_) {
-            note_failure(state_, exited.last_error, c.now.wall);
+            note_failure(state_, last_error, c.now.wall);
         }
         add_event(c, events::killed());
         die(c, kill_fails_);
@@ -462,7 +467,7 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
     }
     // A pipeline exits with 0 when the memory limit kills any but its last program.
     if (result.oom_killed && alloc_->job->meta.contains(model::kSubmittedMeta)) {
-        decide(c, restarts_.after_failure(c.now.wall, c.rng), exited.last_error);
+        decide(c, restarts_.after_failure(c.now.wall, c.rng), last_error);
         return;
     }
     RestartDecision decision = restarts_.after_exit(result, c.now.wall, c.rng);
@@ -470,7 +475,7 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
         // Exit code 0 does not explain the failure.
         decision.reason = fmt::format("{} ({})", decision.reason, result.error);
     }
-    decide(c, decision, exited.last_error);
+    decide(c, decision, last_error);
 }
 
 void TaskRunner::decide(RunnerContext& c, const RestartDecision& decision, std::string last_error) {

@@ -171,7 +171,7 @@ Result<bool> supervisor_uses_cgroups(const Map<ValueMap>& plugins) {
     return !plugin.no_cgroups;
 }
 
-Result<void> add_raw_exec(DriverSetup& setup) {
+Result<RawExecOptions> raw_exec_options(DriverSetup& setup) {
     NL_TRY(const RawExecPlugin plugin, read_raw_exec_plugin(setup.plugin("raw_exec")));
     RawExecOptions options{
         .enabled = setup.flag("driver.raw_exec.enable", "driver.raw_exec.enabled", plugin.enabled),
@@ -180,6 +180,11 @@ Result<void> add_raw_exec(DriverSetup& setup) {
         .denied_envvars = plugin.denied_envvars
     };
     NL_TRY(options.denied_ids, denied_ids(plugin.denied_host_uids, plugin.denied_host_gids));
+    return options;
+}
+
+Result<void> add_raw_exec(DriverSetup& setup) {
+    NL_TRY(RawExecOptions options, raw_exec_options(setup));
     setup.add(std::make_unique<RawExec>(std::move(options), setup.supervised()));
     return {};
 }

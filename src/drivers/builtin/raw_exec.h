@@ -27,6 +27,10 @@ struct RawExecOptions {
 /// Errors: InvalidArgument.
 Result<bool> supervisor_uses_cgroups(const Map<ValueMap>& plugins);
 
+class DriverSetup;
+/// Errors: InvalidArgument.
+Result<RawExecOptions> raw_exec_options(DriverSetup& setup);
+
 class RawExec final : public SupervisedDriver {
 public:
     RawExec(RawExecOptions options, Supervised& tasks);

@@ -265,6 +265,12 @@ void DiskTaskFiles::fetch_alloc(const Ticket& ticket, const env::FetchAllocData&
 DiskTaskFiles::Answer DiskTaskFiles::run(const env::MakeAllocDir& work) {
     ++made_;
     const std::string base = alloc_dir(work.alloc);
+    if (work.is_private) {
+        for (const char* path : {"", "/alloc", "/alloc/logs"}) {
+            NL_TRY_VOID(make_dir(base + path, 0700));
+        }
+        return Bytes{};
+    }
     const bool has_data = io::exists(base + "/alloc/data");
     NL_TRY_VOID(make_dir(base, 0755));
     NL_TRY_VOID(make_dir(base + "/alloc", 0777));

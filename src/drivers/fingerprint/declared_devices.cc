@@ -162,6 +162,19 @@ Result<std::vector<model::NodeDeviceResource>> configured_devices(const ValueMap
     return out;
 }
 
+Result<std::vector<std::string>> declared_gpu_files(const ValueMap& block) {
+    NL_TRY(const auto devices, read_declared_devices(block));
+    std::vector<std::string> out;
+    for (const DeclaredDevice& device : devices) {
+        for (const DeclaredInstance& instance : device.instance) {
+            if (device.type == "gpu") {
+                out.insert(out.end(), instance.paths.begin(), instance.paths.end());
+            }
+        }
+    }
+    return out;
+}
+
 Result<void> add_declared_devices(const ValueMap& block, client::TaskSpec& task) {
     NL_TRY(const auto devices, read_declared_devices(block));
     std::set<std::string> wanted(task.assigned_devices.begin(), task.assigned_devices.end());

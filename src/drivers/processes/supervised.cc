@@ -211,7 +211,10 @@ void Supervised::start(
     spec.kill_timeout_ns = task.kill_timeout.ns;
     spec.kill_signal = task.kill_signal == SIGTERM ? 0 : task.kill_signal;
     if (spec.owned_cgroups.empty() && !spec.borrowed_cgroups) {
+        // The driver's own settings need the controllers that these enable.
+        const auto own = std::exchange(spec.cgroup_settings, {});
         add_cgroup(cgroups_, task, cores_for(task), spec);
+        spec.cgroup_settings.insert(spec.cgroup_settings.end(), own.begin(), own.end());
     }
     {
         const std::scoped_lock lock(mutex_);

@@ -10,6 +10,7 @@
 // for its memory. OOM_FILE is the control group's memory.events or memory.oom_control. With
 // NL_STOP_ON_OOM in its environment, it kills the container once that file counts a kill.
 
+#include "drivers/programs/launcher.h"
 #include "drivers/programs/log_writer.h"
 #include "drivers/programs/stop_recorder.h"
 
@@ -187,6 +188,12 @@ int main(int argc, char** argv) {
     }
     if (argc == 3 && std::strcmp(argv[1], "stops") == 0) {
         return record_stop_signals(argv[2]);
+    }
+    if (argc > 2 && std::strcmp(argv[1], "launch") == 0) {
+        end_as(nl::launcher::launch(argv + 2, oom_kills));
+    }
+    if (argc > 2 && std::strcmp(argv[1], "enter") == 0) {
+        nl::launcher::enter(argv + 2);
     }
     if (argc != 6 && argc != 7) {
         return 2;

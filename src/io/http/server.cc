@@ -146,6 +146,9 @@ private:
             stream = tls ? tls_server_stream(std::move(socket), std::move(tls))
                          : plain_stream(std::move(socket));
         } else {
+            if (core->options.identify_local_peer) {
+                client = peer = core->options.identify_local_peer(socket.native_handle());
+            }
             stream = local_stream(std::move(socket));
         }
         auto connection =

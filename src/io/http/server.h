@@ -81,6 +81,9 @@ struct ServerOptions {
     Limits limits;
     /// Added to every answer, errors too.
     std::vector<request::NameValue> response_headers;
+    /// If set, it names the client of each new connection to a Unix socket. The name becomes the
+    /// `peer` of its requests, and counts as its address for the limit of connections.
+    std::function<std::string(int socket)> identify_local_peer{};
 };
 
 struct ServerStats {

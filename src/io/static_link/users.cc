@@ -5,6 +5,7 @@
 
 #include <grp.h>
 #include <pwd.h>
+#include <shadow.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -46,6 +47,7 @@ extern "C" {
 decltype(getpwnam_r) __real_getpwnam_r;
 decltype(getpwuid_r) __real_getpwuid_r;
 decltype(getgrnam_r) __real_getgrnam_r;
+decltype(getspnam_r) __real_getspnam_r;
 decltype(getgrouplist) __real_getgrouplist;
 
 int __wrap_getpwnam_r(const char* name, passwd* entry, char* space, size_t size, passwd** found) {
@@ -73,6 +75,13 @@ int __wrap_getgrnam_r(const char* name, group* entry, char* space, size_t size, 
     return *found != nullptr || error == ERANGE
                ? error
                : parse(by_name("group", name), fgetgrent_r, entry, space, size, found);
+}
+
+int __wrap_getspnam_r(const char* name, spwd* entry, char* space, size_t size, spwd** found) {
+    const int error = __real_getspnam_r(name, entry, space, size, found);
+    return *found != nullptr || error == ERANGE
+               ? error
+               : parse(by_name("shadow", name), fgetspent_r, entry, space, size, found);
 }
 
 /// getent goes first here: a user of /etc/passwd can be in groups of any source.

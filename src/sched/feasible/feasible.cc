@@ -5,6 +5,7 @@
 #include "model/allocation/volume_claim.h"
 #include "model/csi_use.h"
 #include "model/host_volume.h"
+#include "model/runs/submitter.h"
 #include "overlay/callers.h"
 #include "overlay/jobs.h"
 #include "sched/assign/devices.h"
@@ -14,6 +15,7 @@
 #include "state/queries/csi.h"
 #include "state/queries/instances.h"
 #include "state/queries/network_callers.h"
+#include "state/queries/trusted_nodes.h"
 
 #include <fmt/format.h>
 
@@ -129,6 +131,15 @@ Feasibility::Feasibility(
         rule.constraint.operand = "set_contains_any";
         rule.constraint.r_target = fmt::format("{}", fmt::join(*nodes, ","));
         rule.text = "the job's data is not in this node's Docker volume";
+    }
+    if (model::is_member_namespace(job.namespace_)) {
+        Rule& rule = unique_.emplace_back();
+        rule.constraint.l_target = "${node.unique.id}";
+        rule.constraint.operand = "set_contains_any";
+        for (const model::Node& node : snapshot.nodes()) {
+            rule.constraint.r_target += state::is_trusted_node(snapshot, node.id) ? node.id.str() + "," : "";
+        }
+        rule.text = "the node is not trusted with members' jobs";
     }
     // A group that needs the network for its own services has a constraint already.
     if (!state::services_called_by(snapshot, job, group).services.empty() &&

@@ -1,5 +1,6 @@
 // Lists the waiting jobs with their positions, and samples the queue for the web interface.
 
+#include "model/runs/submitter.h"
 #include "server/evals/job_queue.h"
 
 #include <fmt/format.h>
@@ -30,7 +31,7 @@ QueuedJob queued_job(
         .node_pool = job.node_pool,
         .priority = job.priority,
         .submit_time = job.submit_time,
-        .submitter_name = token != nullptr ? token->name : "",
+        .submitter_name = token != nullptr ? token->name : model::namespace_owner(job.namespace_),
         .cpu = least.cpu,
         .memory_mb = least.memory_mb
     };

@@ -9,6 +9,7 @@
 #include "state/features.h"
 #include "state/queries/network.h"
 #include "state/queries/sticky_disks.h"
+#include "state/queries/trusted_nodes.h"
 
 #include <algorithm>
 #include <iterator>
@@ -339,7 +340,9 @@ void NodeStreams::go_live(SessionId id, const Now& at) {
     }
     std::vector<state::AllocView> allocs;
     for (const state::AllocView alloc : at.snapshot.allocs_of_node(session.node)) {
-        allocs.push_back(alloc);
+        if (!state::is_hidden_from_its_node(at.snapshot, alloc)) {
+            allocs.push_back(alloc);
+        }
     }
     send_allocs(id, allocs, {}, at.snapshot.index(), true);
     begin_awaiting_calls(id);
@@ -472,7 +475,8 @@ void NodeStreams::state_changed(const std::vector<state::Effects>& effects, cons
         }
         std::vector<state::AllocView> allocs;
         for (const Uuid& id : push.changed) {
-            if (const auto alloc = at.snapshot.alloc(id)) {
+            if (const auto alloc = at.snapshot.alloc(id);
+                alloc && !state::is_hidden_from_its_node(at.snapshot, *alloc)) {
                 allocs.push_back(*alloc);
             }
         }
@@ -494,7 +498,7 @@ void NodeStreams::statuses(SessionId id, protocol::StatusBatch batch, const Now&
     for (model::AllocStatus& status : batch.statuses) {
         const auto alloc = at.snapshot.alloc(status.alloc_id);
         // A node speaks for its own allocations only.
-        if (!alloc || alloc->node_id() != node) {
+        if (!alloc || alloc->node_id() != node || state::is_hidden_from_its_node(at.snapshot, *alloc)) {
             continue;
         }
         reports.reports.push_back(std::move(status));

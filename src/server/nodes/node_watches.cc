@@ -4,11 +4,13 @@
 #include "base/check.h"
 #include "model/agent_service.h"
 #include "model/allocation/instance_data.h"
+#include "model/runs/submitter.h"
 #include "server/nodes/consul_queries.h"
 #include "server/nodes/node_streams.h"
 #include "server/nodes/predecessors.h"
 #include "server/volumes/volume_claims.h"
 #include "state/commands/records.h"
+#include "state/queries/trusted_nodes.h"
 
 #include <algorithm>
 #include "state/features.h"
@@ -297,7 +299,13 @@ Result<Bytes> NodeStreams::look_for_task(
         );
     };
     if (request.kind == protocol::WatchKind::Variable) {
-        if (!sees(policy::ObjectKind::VariableItems, request.name)) {
+        const bool is_own_environment = request.namespace_ == alloc.namespace_() &&
+                                        request.name == model::environment_path(alloc.job_id());
+        if (is_own_environment && model::is_member_namespace(alloc.namespace_()) &&
+            !state::is_trusted_node(at.snapshot, alloc.node_id())) {
+            return fail(ErrorCode::PermissionDenied, "the node is not trusted with members' jobs");
+        }
+        if (!is_own_environment && !sees(policy::ObjectKind::VariableItems, request.name)) {
             return refuse(fmt::format("variable \"{}\"", request.name));
         }
         protocol::VariableAnswer answer;

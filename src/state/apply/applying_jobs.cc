@@ -1,9 +1,11 @@
 // Stores jobs with their versions and summaries, and derives each job's status.
+#include "model/runs/submitter.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
 #include "state/apply/item_records.h"
 #include "state/command.h"
+#include "state/commands/settings.h"
 #include "state/containers/row_of.h"
 
 #include <type_traits>
@@ -82,6 +84,11 @@ void remove_rows_about(Applying& a, const model::Job& job) {
         t.host_volume_claims.erase(a.heap(), slot);
     }
     release_disks_of(a, job);
+    commands::VariableApply environment{.op = commands::VariableOp::Delete};
+    environment.variable.meta.namespace_ = ns;
+    environment.variable.meta.path = model::environment_path(job.id);
+    // Only a lock could prevent this, and no request can lock that path.
+    static_cast<void>(commands::apply(a, environment));
     const TextKey key{ns, job.id, {}};
     erase(
         TableId::JobSummaries, t.job_summaries, t.job_summaries.slot_of<SummaryById>({ns, job.id})

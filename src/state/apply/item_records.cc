@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitter.h"
 #include "state/apply/applied_level.h"
 #include "state/queries/items.h"
 
@@ -48,7 +49,7 @@ std::shared_ptr<const model::ItemGroup> shared_item_group(
         .job_version = job.version,
         .name = alloc.task_group(),
         .submitter = job.nomad_token_id,
-        .submitter_name = token != nullptr ? token->name : "",
+        .submitter_name = token != nullptr ? token->name : model::namespace_owner(job.namespace_),
         .submitted = WallTime{job.submit_time},
         .count = count,
         .work = work_hash(job, alloc.group()),

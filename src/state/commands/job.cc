@@ -7,6 +7,7 @@
 #include "state/commands/apply_job.h"
 #include "state/commands/array_changes.h"
 #include "state/commands/job_amendment.h"
+#include "state/commands/settings.h"
 #include "state/launch_times.h"
 
 #include <algorithm>
@@ -317,6 +318,9 @@ Result<void> apply(Applying& a, JobRegister&& command) {
         return fail(
             ErrorCode::AlreadyExists, "job {} was already dispatched with the same idempotency token", other->job->id
         );
+    }
+    if (command.environment) {
+        NL_TRY_VOID(apply(a, VariableApply{.variable = std::move(*command.environment)}));
     }
     Box<model::Evaluation> eval = std::move(command.eval);
     Index job_modify_index;

@@ -39,6 +39,8 @@ struct JobRegister {
     std::uint32_t keep_versions{};
     /// The run that this begins takes over what earlier ones have done (Run::resumes).
     bool resume{};
+    /// For a new job that runs as its submitter. It is deleted with the job.
+    Box<VariableRow> environment{};
 
     NL_FIELDS(
         JobRegister,
@@ -48,7 +50,8 @@ struct JobRegister {
         (4, enforce_index),
         (5, check_index),
         (6, keep_versions),
-        (7, resume)
+        (7, resume),
+        (8, environment)
     )
 };
 

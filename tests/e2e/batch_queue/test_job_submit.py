@@ -287,7 +287,7 @@ def test_an_empty_array_is_named(agent, tmp_path):
 
 
 def test_the_tutorials_recipe_for_python_packages(agent, tmp_path):
-    install, flags = re.search(r"`(pip install .*?)`.* pass `(.*?)`", Path(ROOT, "docs/tutorials/batch.md").read_text()).groups()
+    install, flags = re.search(r"`(pip install .*?)`.* pass `(.*?)`", Path(ROOT, "docs/guides/uploads.md").read_text()).groups()
     with zipfile.ZipFile(tmp_path / "solver-1-py3-none-any.whl", "w") as wheel:
         wheel.writestr("solver.py", "ANSWER = 42")
         for name, text in {"METADATA": "Metadata-Version: 2.1\nName: solver\nVersion: 1", "WHEEL": "Wheel-Version: 1.0", "RECORD": ""}.items():

@@ -1,4 +1,4 @@
-"""The batch tutorial on two nodes, one of which is lost. It has the page's 500 files with NL_LONG=1, and otherwise 40."""
+"""The batch tutorial, and its array with uploads on two nodes, one of which is lost. It has the page's 500 files with NL_LONG=1, and otherwise 40."""
 import os
 import re
 import subprocess
@@ -7,9 +7,11 @@ from pathlib import Path
 import pytest
 from harness import BINARY, DEADLINE, ROOT, Cluster, slowdown, until
 from manual_pages import block_of, page_lines
+from team import own_cgroups
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the exec driver needs root")
 FILES = 500 if "NL_LONG" in os.environ else 40
+TUTORIAL = "\n".join(page_lines(f"{ROOT}/docs/tutorials/batch.md", filled_in=[("seq -w 500", f"seq -w 001 {FILES}")]))
 
 
 def shell(server, directory, script):
@@ -34,6 +36,15 @@ def lose_the_first_node(cluster, nodes, results):
     return job
 
 
+def test_the_tutorial_ends_with_all_results(tmp_path):
+    with own_cgroups() as name, Cluster() as cluster:
+        agent = cluster.ready(client=f'cgroup_parent = "{name}.slice"\n')
+        output = shell(agent, tmp_path, TUTORIAL).communicate(timeout=10 * DEADLINE * slowdown())[0]
+        assert "\nhello\n" in output and block_of("batch.md", "Input") in re.sub(r"fit-\w+", "fit-3fa9c2d1", output), output
+        output = shell(agent, tmp_path, re.search(r"^  (nomad-lite .*-resume.*)$", output, re.M)[1]).communicate(timeout=3 * DEADLINE)[0]
+        assert len(os.listdir(tmp_path / "out")) == FILES, output
+
+
 def test_the_advised_command_runs_only_the_failed_items(tmp_path):
     with Cluster() as cluster:
         (server,) = cluster.start_servers(1, lambda _: 'min_heartbeat_ttl = "5s"\nheartbeat_grace = "5s"')
@@ -42,10 +53,10 @@ def test_the_advised_command_runs_only_the_failed_items(tmp_path):
         nodes = api.wait("two nodes", "/v1/nodes", lambda found: sum(n["Status"] == "ready" for n in found) == 2 and {n["Name"]: n["ID"] for n in found})
         api.put(f"/v1/node/{nodes['client2']}/eligibility", {"Eligibility": "ineligible"})
 
-        page = shell(server, tmp_path, "\n".join(page_lines(f"{ROOT}/docs/tutorials/batch.md", filled_in=[("seq -w 500", f"seq -w 001 {FILES}")])))
+        page = shell(server, tmp_path, "\n".join([re.sub(r"(?m)^nomad-lite .*", "", TUTORIAL), *page_lines(f"{ROOT}/docs/guides/uploads.md")]))
         job = lose_the_first_node(cluster, nodes, tmp_path / "out")
         output = page.communicate(timeout=10 * DEADLINE * slowdown())[0]
-        assert page.returncode == 1 and "\nhello\n" in output, output
+        assert page.returncode == 1, output
         assert block_of("batch.md", "Input").replace("fit-3fa9c2d1", job) in output
         assert len(os.listdir(tmp_path / "out")) == FILES - 2
         before = api.get(f"/v1/job/{job}/allocations")

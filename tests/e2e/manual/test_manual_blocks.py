@@ -8,7 +8,7 @@ from manual_pages import INSTALLED, blocks, page_path, run_script, writing
 
 # Tests beside this one, and the pages whose commands and files they run.
 RUN_BY = {
-    "test_manual_batch.py": ["batch.md"],
+    "test_manual_batch.py": ["batch.md", "uploads.md"],
     "test_first_month.py": ["recovery.md"],
     "test_manual_containers.py": ["compose.md", "deploy.md", "docker.md", "images.md"],
     "test_manual_certificates.py": ["certificates.md"],

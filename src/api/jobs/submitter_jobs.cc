@@ -1,0 +1,219 @@
+#include "api/jobs/submitter_jobs.h"
+
+#include "api/access/keyring.h"
+#include "api/handling/access.h"
+#include "api/handling/writing.h"
+#include "base/strings.h"
+#include "model/runs/submitted.h"
+#include "model/runs/submitter.h"
+#include "policy/variable_items.h"
+#include "state/commands/records.h"
+#include "state/features.h"
+#include "wire/json.h"
+
+#include <algorithm>
+
+namespace nl::api {
+namespace {
+
+/// The default of ten files of 10 MB. Logs are on the node's disk, outside a member's disk quota.
+constexpr std::int64_t kSubmitterLogLimit = 10;
+
+/// The fields that may be set, for each object that is examined. Most other fields make the agent
+/// do something as root, so a field that is added to the job language stays forbidden.
+constexpr std::pair<std::string_view, std::string_view> kSubmitterFields[] = {
+    {"Job",
+     "Stop Region Namespace ID Name Type Priority Datacenters NodePool Constraints TaskGroups Meta "
+     "Retain Status StatusDescription Stable Version SubmitTime CreateIndex ModifyIndex "
+     "JobModifyIndex"},
+    {"Meta", model::kSubmittedMeta},
+    {"TaskGroups",
+     "Name Count Constraints RestartPolicy ReschedulePolicy Disconnect Tasks EphemeralDisk "
+     "MaxRunDuration Each MaxParallel"},
+    {"Disconnect", "Reconcile"},
+    {"EphemeralDisk", "SizeMB"},
+    {"Tasks", "Name Driver Config Resources RestartPolicy KillTimeout KillSignal LogConfig Identity"
+    },
+    {"Identity", "Name Audience"},
+    {"Resources", "CPU Cores MemoryMB Devices"},
+};
+
+bool is_unset_field(const Value& value) {
+    if (const Value::Map* members = value.as_map()) {
+        return std::ranges::all_of(*members, [](const auto& one) {
+            return is_unset_field(one.second);
+        });
+    }
+    return value.is_null() || value == Value(false) || value == Value(std::int64_t{0}) ||
+           value == Value("") || value == Value(Value::List{});
+}
+
+Result<void> check_submitter_fields(std::string_view name, const Value& value) {
+    const auto* rule =
+        std::ranges::find(kSubmitterFields, name, [](auto one) { return one.first; });
+    if (rule == std::end(kSubmitterFields)) {
+        return {};
+    }
+    if (const Value::List* list = value.as_list()) {
+        for (const Value& one : *list) {
+            NL_TRY_VOID(check_submitter_fields(name, one));
+        }
+    } else if (const Value::Map* members = value.as_map()) {
+        const auto allowed = strings::split(rule->second, " ");
+        for (const auto& [key, member] : *members) {
+            if (std::ranges::count(allowed, key) > 0) {
+                NL_TRY_VOID(check_submitter_fields(key, member));
+            } else if (!is_unset_field(member)) {
+                return fail(
+                    ErrorCode::InvalidArgument,
+                    "a job that runs as its submitter cannot set {}.{}",
+                    name,
+                    key
+                );
+            }
+        }
+    }
+    return {};
+}
+
+bool has_user_task(const model::Job& job) {
+    return std::ranges::any_of(job.task_groups, [](const model::TaskGroup& group) {
+        return std::ranges::count(
+                   group.tasks, std::string_view(model::kUserDriver), &model::Task::driver
+               ) > 0;
+    });
+}
+
+/// Returns the requirement that a member's job with one task does not meet, or "".
+std::string_view unmet_member_rule(const model::Job& job, const Context& context) {
+    const TeamMember& member = *caller_of(context).member;
+    const model::TaskGroup& group = job.task_groups[0];
+    const model::Task& task = group.tasks[0];
+    const auto uid = task.config.find("uid");
+    if (uid == task.config.end() || uid->second != Value(std::to_string(member.uid))) {
+        return "have its owner's UID";
+    }
+    if (job.priority > context.agent->limits.job_priority_default) {
+        return "not exceed the default priority";
+    }
+    if (!task.resources || task.resources->cores < 1) {
+        return "reserve at least one core";
+    }
+    if (task.log_config && std::max(task.log_config->max_files, task.log_config->max_file_size_mb) >
+                               kSubmitterLogLimit) {
+        return "not exceed the default size of logs";
+    }
+    const bool has_plain_names =
+        is_portable_name(job.id) && job.name == job.id && group.name == "run" && task.name == "run";
+    return has_plain_names ? "" : "have the names that `job submit -here` gives it";
+}
+
+}  // namespace
+
+Result<void> check_submitter_level(const Context& context) {
+    if (!state::has_submitter_jobs(context.state)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "jobs cannot run as their submitter yet: {}",
+            state::kRaiseLevelAdvice
+        );
+    }
+    return {};
+}
+
+Result<void> check_may_submit_here(const Context& context) {
+    if (context.agent->acl_enabled && !caller_of(context).member) {
+        return fail(
+            ErrorCode::PermissionDenied,
+            "with access control, -here is for the members of a Unix group, and not for root: run "
+            "`sudo nomad-lite install -users GROUP` on this machine, join that group, and log in "
+            "again"
+        );
+    }
+    return check_submitter_level(context);
+}
+
+Result<void> check_submitter_job(const model::Job& job, const Context& context) {
+    const bool is_owned = model::is_member_namespace(job.namespace_);
+    if (!is_owned && !has_user_task(job)) {
+        return {};
+    }
+    if ((is_owned || context.agent->acl_enabled) &&
+        caller_of(context).acl->own_namespace() != job.namespace_) {
+        return fail(
+            ErrorCode::PermissionDenied,
+            "only a team's members can register jobs that run as them, each in their own namespace"
+        );
+    }
+    NL_TRY_VOID(check_submitter_level(context));
+    if (job.type != "batch" || job.task_groups.size() != 1 ||
+        job.task_groups[0].tasks.size() != 1 || !has_user_task(job)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "{} only for the jobs of `job submit -here`",
+            is_owned ? "a member's namespace is" : "the driver \"user\" is"
+        );
+    }
+    if (const auto rule = is_owned ? unmet_member_rule(job, context) : ""; !rule.empty()) {
+        return fail(ErrorCode::InvalidArgument, "a member's job must {}", rule);
+    }
+    return check_submitter_fields("Job", wire::to_value(job));
+}
+
+std::optional<Outcome> prepare_submitter_job(
+    const model::Job& job, const Context& context, std::function<Outcome(const Context&)> retry
+) {
+    if (active_key(context) == nullptr) {
+        return await_key(context, std::move(retry));
+    }
+    const Caller& caller = caller_of(context);
+    if (!caller.member || caller.acl->own_namespace() != job.namespace_ ||
+        context.state.namespace_(job.namespace_) != nullptr) {
+        return std::nullopt;
+    }
+    const model::Namespace ns{
+        .name = job.namespace_,
+        .description = "The jobs of the Unix user " + caller.member->name,
+        .meta = {{model::kMemberUidMeta, std::to_string(caller.member->uid)}}
+    };
+    return propose(
+        commands::NamespaceUpsert{{ns}},
+        context,
+        [retry = std::move(retry)](const Context& now, const Applied&) { return retry(now); }
+    );
+}
+
+Result<state::VariableRow> seal_environment(
+    const model::Job& job, const std::string& environment, const Context& context
+) {
+    if (!has_user_task(job) || context.state.job(job.namespace_, job.id) != nullptr) {
+        return fail(
+            ErrorCode::InvalidArgument, "only a new job of `job submit -here` takes an environment"
+        );
+    }
+    NL_TRY(const Bytes entries, base64_decode(environment));
+    if (entries.size() > model::kEnvironmentBytesMax) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "the environment has {} bytes, but the limit is {}: unset its largest variables",
+            entries.size(),
+            model::kEnvironmentBytesMax
+        );
+    }
+    const policy::RootKey* key = active_key(context);
+    NL_ASSERT(key != nullptr);
+    state::VariableRow row;
+    row.meta.namespace_ = job.namespace_;
+    row.meta.path = model::environment_path(job.id);
+    row.key_id = key->id;
+    row.data.bytes = policy::seal_items(
+        *key,
+        job.namespace_,
+        row.meta.path,
+        {{model::kEnvironmentItem, environment}},
+        {context.secret_entropy.data(), context.secret_entropy.size()}
+    );
+    return row;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,33 @@
+#pragma once
+// The registration of jobs that run as their submitter.
+
+#include "api/context.h"
+#include "api/outcome.h"
+#include "state/rows.h"
+
+#include <functional>
+#include <optional>
+
+namespace nl::api {
+
+/// Errors: InvalidArgument before the upgrade is final.
+Result<void> check_submitter_level(const Context& context);
+/// Errors: those of check_submitter_level, and PermissionDenied with ACLs for anyone but a member.
+Result<void> check_may_submit_here(const Context& context);
+
+/// A member's namespace takes only such jobs, and only from its owner. With ACLs, no other
+/// namespace takes them. Other jobs pass.
+Result<void> check_submitter_job(const model::Job& job, const Context& context);
+
+/// Creates a member's namespace or waits for the root key, and then calls `retry`. Returns nothing
+/// if the job needs neither.
+std::optional<Outcome> prepare_submitter_job(
+    const model::Job& job, const Context& context, std::function<Outcome(const Context&)> retry
+);
+
+/// Encrypts the environment of a new job, which is in base64. Call prepare_submitter_job first.
+Result<state::VariableRow> seal_environment(
+    const model::Job& job, const std::string& environment, const Context& context
+);
+
+}  // namespace nl::api

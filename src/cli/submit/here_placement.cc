@@ -1,0 +1,199 @@
+#include "cli/submit/here_placement.h"
+
+#include "base/strings.h"
+#include "io/directory_identity.h"
+#include "model/runs/submitter.h"
+
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <limits>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::int64_t kHereMemoryMbMin = 64;
+
+/// A member is known to be on the local node. Without a team, the agent may be on another machine.
+Result<Doc> node_of_this_machine(const Value::List& nodes, bool is_member) {
+    utsname machine{};
+    ::uname(&machine);
+    std::optional<Doc> found;
+    for (const Doc node : nodes) {
+        const bool is_here =
+            is_member ? node["Local"].flag() : node["Hostname"].text() == machine.nodename;
+        if (is_here && (node["Local"].flag() || (!found && node["Ready"].flag()))) {
+            found = node;
+        }
+    }
+    if (!found) {
+        return failure(
+            "-here needs a node on this machine, but none has the host name {}: use -upload",
+            machine.nodename
+        );
+    }
+    return *found;
+}
+
+Result<void> check_runs_as_submitter(Doc node, bool is_member) {
+    const std::string name = node["Name"].text();
+    if (is_member) {
+        if (node["Trusted"].flag() && !node["Group"].text().empty()) {
+            return {};
+        }
+        return failure(
+            "node {0} runs no members' jobs: an administrator must run `install -users` on it, and "
+            "`user trust {0}`",
+            name
+        );
+    }
+    const std::string uid = node["AgentUID"].text();
+    if (uid.empty()) {
+        return failure("without a team, -here needs raw_exec and this release on node {}", name);
+    }
+    if (uid != std::to_string(::geteuid())) {
+        return failure(
+            "the agent of node {} has UID {}, but you have UID {}: start the agent as yourself, or "
+            "set up a team with `install -users`",
+            name,
+            uid,
+            ::geteuid()
+        );
+    }
+    return {};
+}
+
+/// Other machines have the system's programs too, but not a virtualenv on this machine's disk.
+bool needs_local_program(const Context& context) {
+    const auto is_local = [](const std::string& path) {
+        return !path.empty() && !path.starts_with("/usr/") && !path.starts_with("/bin/") &&
+               !io::is_on_network(path.c_str());
+    };
+    const auto variable = [&](const char* name) {
+        return context.env().variable(name).value_or("");
+    };
+    std::string program = context.argument(0);
+    if (context.arguments().size() == 1) {
+        program = std::string(strings::split(strings::trim(program), " ").front());
+    }
+    const std::string path = variable("PATH");
+    for (const std::string_view directory : strings::split(path, ":")) {
+        const std::string file = fmt::format("{}/{}", directory, program);
+        if (!program.contains('/') && ::access(file.c_str(), X_OK) == 0) {
+            program = file;
+        }
+    }
+    return (program.contains('/') && is_local(program)) || is_local(variable("VIRTUAL_ENV")) ||
+           is_local(variable("CONDA_PREFIX"));
+}
+
+/// Returns the mount point of the node's network file system that has the directory, or "".
+std::string share_with(Doc node, const std::string& directory) {
+    const std::string shares = node["Shares"].text();
+    for (const std::string_view share : strings::split(shares, ",")) {
+        if ((directory + "/").starts_with(fmt::format("{}/", share))) {
+            return std::string(share);
+        }
+    }
+    return "";
+}
+
+Result<std::vector<Doc>> nodes_of_flag(const Context& context, const Value::List& nodes) {
+    std::vector<Doc> out;
+    for (const std::string& name : context.flags().list("node")) {
+        const auto found = std::ranges::find_if(nodes, [&](Doc node) {
+            return node["ID"].text() == name ||
+                   (node["Name"].text() == name && node["Ready"].flag());
+        });
+        if (found == nodes.end()) {
+            return failure("-node: no ready node is named \"{}\"", name);
+        }
+        out.emplace_back(*found);
+    }
+    return out;
+}
+
+ItemLimits with_default_limits(
+    const Context& context, ItemLimits limits, const std::vector<Doc>& nodes, bool is_member
+) {
+    std::int64_t memory_per_core = std::numeric_limits<std::int32_t>::max();
+    std::int64_t cores_max = 1;
+    bool has_free_core = false;
+    for (const Doc node : nodes) {
+        const std::int64_t cores = std::max<std::int64_t>(node["Cores"].integer(), 1);
+        memory_per_core = std::min(memory_per_core, node["FreeMemoryMB"].integer() / cores);
+        cores_max = std::max(cores_max, cores);
+        has_free_core = has_free_core || node["FreeCores"].integer() > 0;
+    }
+    const std::int64_t share = memory_per_core * std::min(limits.cpus.value_or(1), cores_max);
+    limits.memory_mb = limits.memory_mb.value_or(std::max(share, kHereMemoryMbMin));
+    if (limits.cpus || has_free_core || is_member) {
+        limits.cpus = limits.cpus.value_or(1);
+    } else {
+        context.ui().warn("Services leave no whole core free, so the command shares their cores.");
+        limits.max_parallel = limits.max_parallel.value_or(cores_max);
+    }
+    return limits;
+}
+
+Value any_of_constraint(const std::string& attribute, const std::vector<std::string>& values) {
+    return Value::Map{
+        {"LTarget", "${" + attribute + "}"},
+        {"Operand", "set_contains_any"},
+        {"RTarget", join(values, ",")}
+    };
+}
+
+}  // namespace
+
+Result<HerePlacement> place_here(
+    const Context& context, Api& api, const std::string& directory, const ItemLimits& given
+) {
+    NL_TRY_OR(const Value response, api.find({"submitter"}), "Error submitting job");
+    if (response.is_null()) {
+        return failure("the servers are too old for -here: upgrade them");
+    }
+    const bool is_member = !Doc(response)["Namespace"].text().empty();
+    const Value::List& all = Doc(response)["Nodes"].list();
+    NL_TRY(const Doc own, node_of_this_machine(all, is_member));
+    NL_TRY(std::vector<Doc> nodes, nodes_of_flag(context, all));
+    const std::string share = share_with(own, directory);
+    const bool runs_anywhere = nodes.empty() && !share.empty() &&
+                               io::is_on_network(directory.c_str()) &&
+                               !needs_local_program(context);
+    if (runs_anywhere) {
+        for (const Doc node : all) {
+            if (check_runs_as_submitter(node, is_member) && share_with(node, directory) == share) {
+                nodes.push_back(node);
+            }
+        }
+    }
+    if (nodes.empty()) {
+        nodes.push_back(own);
+    }
+    HerePlacement out{.origin = own["ID"].text(), .node_pool = nodes.front()["NodePool"].text()};
+    std::vector<std::string> ids;
+    for (const Doc node : nodes) {
+        NL_TRY_VOID(check_runs_as_submitter(node, is_member));
+        ids.push_back(node["ID"].text());
+        out.node_pool = node["NodePool"].text() == out.node_pool ? out.node_pool : "all";
+        if (const std::string limits = node["Unenforced"].text(); !limits.empty()) {
+            context.ui().warn(fmt::format(
+                "Node {} lacks root or cgroups to enforce these limits: {}.",
+                node["Name"].text(),
+                limits
+            ));
+        }
+    }
+    if (!is_member) {
+        context.ui().warn("Without access control, local users can read this job's environment.");
+    }
+    out.constraint =
+        runs_anywhere ? any_of_constraint(std::string("attr.") + model::kSharesAttribute, {share})
+                      : any_of_constraint("node.unique.id", ids);
+    out.limits = with_default_limits(context, given, nodes, is_member);
+    return out;
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,23 @@
+#pragma once
+// Decides on which nodes a job of `job submit -here` may run, and what an item gets by default.
+
+#include "cli/submit/submission.h"
+
+#include <string>
+
+namespace nl::cli {
+
+struct HerePlacement {
+    /// The ID of this machine's node.
+    std::string origin{};
+    std::string node_pool{};
+    Value constraint{};
+    ItemLimits limits{};
+};
+
+/// Fails if the job cannot run as this user. It warns of what the nodes do not enforce or protect.
+Result<HerePlacement> place_here(
+    const Context& context, Api& api, const std::string& directory, const ItemLimits& given
+);
+
+}  // namespace nl::cli

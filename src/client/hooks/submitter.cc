@@ -1,0 +1,114 @@
+// Gives the driver the command and the environment of a task that runs as its submitter. Nothing is
+// interpolated, because that would change the user's text, and reveal the agent's variables.
+
+#include "model/runs/submitter.h"
+
+#include "client/hooks/task_hooks.h"
+#include "model/runs/placeholders.h"
+
+#include <utility>
+
+namespace nl::client {
+namespace {
+
+std::string with_placeholders_replaced(std::string_view word, std::string_view input) {
+    std::string out;
+    while (!word.empty()) {
+        const model::Placeholder* found = model::leading_placeholder(word);
+        out += found != nullptr ? found->value_for(input) : word.substr(0, 1);
+        word.remove_prefix(found != nullptr ? found->mark.size() : 1);
+    }
+    return out;
+}
+
+void pass_item_input(const std::string& input, TaskSpec& spec) {
+    for (const model::Placeholder& one : model::kPlaceholders) {
+        spec.env[std::string(one.variable)] = one.value_for(input);
+    }
+    // A line for the shell is in `shell`, and refers to those variables instead.
+    Value::List* args = spec.config.contains("args") ? spec.config["args"].as_list() : nullptr;
+    for (Value& word : args != nullptr ? std::span(*args) : std::span<Value>()) {
+        if (const std::string* text = word.as_string()) {
+            word = with_placeholders_replaced(*text, input);
+        }
+    }
+}
+
+class SubmitterHook final : public TaskHook {
+public:
+    explicit SubmitterHook(const HookInputs& in) : task_(&in.control) {}
+
+    std::string_view name() const override { return "submitter"; }
+
+    HookResult prestart(TaskHookContext& c) override {
+        if (!environment_) {
+            stop(c.runner);
+            watch_ = c.runner.watches.open(
+                {.kind = protocol::WatchKind::Variable,
+                 .namespace_ = c.alloc.namespace_,
+                 .name = model::environment_path(c.alloc.job_id),
+                 .alloc_id = c.alloc.id,
+                 .task = c.task.name}
+            );
+            c.wait = true;
+            return {};
+        }
+        c.spec.config = c.task.config;
+        c.spec.config[model::kEnvironmentItem] = *std::exchange(environment_, std::nullopt);
+        for (const char* name :
+             {"NOMAD_JOB_ID",
+              "NOMAD_ALLOC_ID",
+              "NOMAD_ALLOC_INDEX",
+              "NOMAD_CPU_CORES",
+              "NOMAD_MEMORY_LIMIT"}) {
+            if (const auto found = c.env.variables().find(name); found != c.env.variables().end()) {
+                c.spec.env.insert(*found);
+            }
+        }
+        if (const std::string* input = c.alloc.run_item.as_string()) {
+            pass_item_input(*input, c.spec);
+        }
+        return {};
+    }
+
+    bool on_watch(RunnerContext& c, const protocol::WatchUpdate& update) override {
+        if (watch_ == 0 || update.watch != watch_) {
+            return false;
+        }
+        stop(c);
+        if (!task_->awaits(*this)) {
+            return true;
+        }
+        auto response = decode<protocol::VariableAnswer>(update.data);
+        if (update.error != 0 || !response || !response->found) {
+            task_->fail_setup(
+                c,
+                fmt::format(
+                    "node {} cannot read the job's environment: {}",
+                    c.node.name,
+                    update.error != 0 ? update.message : "submit it again with `job submit -here`"
+                )
+            );
+            return true;
+        }
+        environment_ = std::move(response->variable.items[model::kEnvironmentItem]);
+        task_->resume_setup(c);
+        return true;
+    }
+
+    void stop(RunnerContext& c) override { c.watches.close(std::exchange(watch_, 0)); }
+
+private:
+    TaskControl* task_;
+    std::uint64_t watch_{};
+    /// Each start fetches it again, so that the servers check their trust in this node.
+    std::optional<std::string> environment_;
+};
+
+}  // namespace
+
+std::unique_ptr<TaskHook> make_submitter_hook(const HookInputs& inputs) {
+    return std::make_unique<SubmitterHook>(inputs);
+}
+
+}  // namespace nl::client

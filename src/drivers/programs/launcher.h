@@ -1,0 +1,41 @@
+#pragma once
+// `nomad-lite-shim launch COMMAND...` sets a task's limits, runs the command as its submitter, and
+// ends with it. `nomad-lite-shim enter COMMAND...` only runs the command, for `alloc exec`.
+//
+// Their settings are variables, because any user can read a process's arguments.
+
+#include <string_view>
+
+namespace nl::launcher {
+
+/// Precedes each of the submitter's variables, so that none has an effect on the launcher.
+inline constexpr std::string_view kUserVariable = "+";
+
+inline constexpr const char* kNodeName = "NL_NODE";
+inline constexpr const char* kUid = "NL_UID";
+/// Set only for a team's member. The groups are separated by spaces, with the primary one first.
+inline constexpr const char* kMemberName = "NL_MEMBER";
+inline constexpr const char* kGroups = "NL_GROUPS";
+inline constexpr const char* kDirectory = "NL_DIRECTORY";
+/// Set on other nodes than the submitter's: the directory's io::DirectoryIdentity there.
+inline constexpr const char* kDirectoryIdentity = "NL_DIRECTORY_IDENTITY";
+inline constexpr const char* kUmask = "NL_UMASK";
+/// The soft and the hard limit of each resource in turn, separated by spaces.
+inline constexpr const char* kRlimits = "NL_RLIMITS";
+inline constexpr const char* kCores = "NL_CORES";
+
+/// Repeated, as FILE=VALUE. The command does not run unless every write succeeds.
+inline constexpr const char* kCgroupSetting = "NL_SET";
+/// The major and minor numbers of character devices to deny in a cgroup v2.
+inline constexpr const char* kDeniedDevices = "NL_DENIED_DEVICES";
+inline constexpr const char* kCgroup = "NL_CGROUP";
+/// The cgroup's file that counts memory kills, and the file to create after one.
+inline constexpr const char* kOomEvents = "NL_OOM_EVENTS";
+inline constexpr const char* kOomMark = "NL_OOM_MARK";
+
+/// Returns the command's wait status, once all of its processes have ended. `count_oom_kills`
+/// reads the file of kOomEvents.
+int launch(char** command, long (*count_oom_kills)(const char* path));
+[[noreturn]] void enter(char** command);
+
+}  // namespace nl::launcher

@@ -1,0 +1,40 @@
+#pragma once
+// Limits the cores, memory and GPUs of a task that runs as its submitter, on both cgroup versions.
+
+#include "drivers/processes/cgroups.h"
+
+#include <string>
+#include <vector>
+
+namespace nl::drivers {
+
+class SubmitterLimits {
+public:
+    /// `devices` is the block of `plugin "devices"`.
+    SubmitterLimits(CgroupRoot root, const ValueMap& devices);
+
+    /// Names the limits that this agent cannot enforce, separated by commas.
+    std::string unenforced() const;
+    /// Adds the task's further cgroups, and the settings with which the launcher limits them.
+    void apply(const client::TaskSpec& task, supervisor::SpawnSpec& launcher) const;
+    /// Adds those cgroups of a running task.
+    void join(const client::TaskId& id, supervisor::SpawnSpec& process) const;
+
+private:
+    std::string cgroup_of(const client::TaskId& id, std::string_view controller) const;
+    std::vector<std::string> unassigned_gpu_files(const client::TaskSpec& task) const;
+    void limit_memory(const client::TaskSpec& task, supervisor::SpawnSpec& launcher) const;
+    void limit_gpus(const client::TaskSpec& task, supervisor::SpawnSpec& launcher) const;
+
+    CgroupRoot root_;
+    bool limits_memory_;
+    bool limits_devices_;
+    std::vector<std::string> declared_gpu_files_;
+};
+
+/// Adds a setting of drivers/programs/launcher.h.
+void add_launcher_setting(
+    supervisor::SpawnSpec& launcher, const char* name, std::string_view value
+);
+
+}  // namespace nl::drivers

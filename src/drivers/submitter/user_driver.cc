@@ -1,0 +1,233 @@
+// The driver of `job submit -here`. It decides who may run, and leaves everything that touches the
+// submitter's files to the launcher (drivers/programs/launcher.h).
+
+#include "base/strings.h"
+#include "drivers/builtin/raw_exec.h"
+#include "drivers/config.h"
+#include "drivers/driver_setup.h"
+#include "drivers/oci/shim.h"
+#include "drivers/processes/command.h"
+#include "drivers/programs/launcher.h"
+#include "drivers/submitter/task_limits.h"
+#include "drivers/submitter/team.h"
+#include "io/directory_identity.h"
+#include "io/files.h"
+#include "model/runs/submitter.h"
+
+#include <mntent.h>
+#include <unistd.h>
+
+#include <csignal>
+
+namespace nl::drivers {
+namespace {
+
+/// Leaves room in the supervisor's frame for the cgroups' settings.
+constexpr std::size_t kLaunchBytesMax = supervisor::kMaxFrameBytes - (64U << 10);
+
+struct UserTaskConfig {
+    /// The command is `shell` followed by `args`. Only `args` has had its placeholders replaced.
+    std::vector<std::string> shell;
+    std::vector<std::string> args;
+    std::string uid;
+    std::string directory;
+    /// The ID of the submitter's node, and what the directory is there.
+    std::string origin;
+    std::string directory_identity;
+    std::string umask;
+    std::string rlimits;
+    /// The node adds it.
+    std::string environment;
+    NL_FIELDS(
+        UserTaskConfig,
+        (1, shell),
+        (2, args),
+        (3, uid),
+        (4, directory),
+        (5, origin),
+        (6, directory_identity),
+        (7, umask),
+        (8, rlimits),
+        (9, environment)
+    )
+};
+
+/// Lists an automounter's directory instead of the mounts that come and go below it.
+std::string network_mount_points() {
+    std::vector<std::string> points;
+    FILE* mounts = ::setmntent("/proc/self/mounts", "re");
+    if (mounts == nullptr) {
+        return "";
+    }
+    std::array<char, BUFSIZ> buffer{};
+    for (mntent mount{}; ::getmntent_r(mounts, &mount, buffer.data(), BUFSIZ) != nullptr;) {
+        const std::string_view type = mount.mnt_type;
+        const std::string path = std::string(mount.mnt_dir) + "/";
+        const auto is_type = [&](const auto& one) { return type.starts_with(one.name); };
+        const auto is_above = [&](const std::string& one) { return path.starts_with(one + "/"); };
+        const bool is_share =
+            type == "autofs" || std::ranges::any_of(io::kNetworkFileSystems, is_type);
+        if (is_share && !is_above("/proc") && std::ranges::none_of(points, is_above)) {
+            points.emplace_back(mount.mnt_dir);
+        }
+    }
+    ::endmntent(mounts);
+    return fmt::format("{}", fmt::join(points, ","));
+}
+
+Result<void> add_submitter_variables(
+    const std::string& encoded, StringMap of_task, supervisor::SpawnSpec& spec
+) {
+    const auto cards = of_task.find("NVIDIA_VISIBLE_DEVICES");
+    of_task.try_emplace("CUDA_VISIBLE_DEVICES", cards == of_task.end() ? "" : cards->second);
+    NL_TRY(const Bytes entries, base64_decode(encoded));
+    for (const std::string_view entry : strings::split(entries, {"\0", 1})) {
+        if (!entry.empty() && !of_task.contains(std::string(entry.substr(0, entry.find('='))))) {
+            spec.env.push_back(fmt::format("{}{}", launcher::kUserVariable, entry));
+        }
+    }
+    for (const auto& [name, value] : of_task) {
+        spec.env.push_back(fmt::format("{}{}={}", launcher::kUserVariable, name, value));
+    }
+    return {};
+}
+
+class UserDriver final : public SupervisedDriver {
+public:
+    UserDriver(DriverSetup& setup, std::string group, bool allows_agent_user)
+        : SupervisedDriver(model::kUserDriver, setup.supervised()),
+          group_(std::move(group)),
+          allows_agent_user_(allows_agent_user),
+          state_dir_(setup.options().state_dir),
+          alloc_dir_(setup.options().alloc_dir),
+          limits_(tasks().cgroups(), setup.plugin("devices")) {
+        tasks().add_exit_note([this](const client::TaskId& id, client::ExitResult& result) {
+            result.oom_killed =
+                result.oom_killed || (result.signal == SIGKILL && io::exists(oom_mark(id)));
+        });
+    }
+
+    void fingerprint(Ticket ticket) override {
+        StringMap attributes{
+            {model::kTeamGroupAttribute, group_},
+            {model::kAgentUidAttribute, allows_agent_user_ ? std::to_string(::geteuid()) : ""},
+            {model::kUnenforcedAttribute, limits_.unenforced()},
+            {model::kSharesAttribute, group_.empty() ? "" : network_mount_points()},
+        };
+        std::erase_if(attributes, [](const auto& one) { return one.second.empty(); });
+        const bool is_enabled = allows_agent_user_ || !group_.empty();
+        report_fingerprint(ticket, is_enabled ? healthy(attributes) : undetected("disabled"));
+    }
+
+    void start(const client::TaskSpec& task, Ticket ticket) override {
+        Result<supervisor::SpawnSpec> spec = launcher_of(task);
+        if (!spec) {
+            spec.error().message.insert(0, fmt::format("on node {}, ", task.node_name));
+        }
+        start_process(task, std::move(spec), ticket);
+    }
+
+    Result<std::unique_ptr<client::ExecProcess>> exec(
+        const client::TaskId& id, const client::ExecSpec& request, client::ExecHandlers handlers
+    ) override {
+        // The task's first process is the launcher, which a member cannot change.
+        NL_TRY(supervisor::SpawnSpec spec, tasks().surroundings(id));
+        limits_.join(id, spec);
+        NL_TRY_VOID(authorize_launch("enter", request.command, spec));
+        return tasks().exec(id, std::move(spec), request, std::move(handlers));
+    }
+
+private:
+    std::string oom_mark(const client::TaskId& id) const {
+        return fmt::format("{}/{}/.out-of-memory.{}", alloc_dir_, id.alloc, id.attempt);
+    }
+
+    Result<supervisor::SpawnSpec> launcher_of(const client::TaskSpec& task) {
+        NL_TRY(UserTaskConfig config, read_config<UserTaskConfig>("driver user", task.config));
+        supervisor::SpawnSpec spec;
+        spec.cwd = "/";
+        add_launcher_setting(spec, launcher::kNodeName, task.node_name);
+        add_launcher_setting(spec, launcher::kMemberName, model::namespace_owner(task.namespace_));
+        add_launcher_setting(spec, launcher::kUid, config.uid);
+        add_launcher_setting(spec, launcher::kDirectory, config.directory);
+        add_launcher_setting(spec, launcher::kUmask, config.umask);
+        add_launcher_setting(spec, launcher::kRlimits, config.rlimits);
+        add_launcher_setting(spec, launcher::kOomMark, oom_mark(task.id));
+        if (config.origin != task.node_id) {
+            add_launcher_setting(spec, launcher::kDirectoryIdentity, config.directory_identity);
+        }
+        limits_.apply(task, spec);
+        set_log_files(task, spec);
+        NL_TRY_VOID(add_submitter_variables(config.environment, task.env, spec));
+        config.args.insert(config.args.begin(), config.shell.begin(), config.shell.end());
+        NL_TRY_VOID(authorize_launch("launch", config.args, spec));
+        return spec;
+    }
+
+    /// Checks the user in `spec` against today's accounts, and makes `spec` run the command.
+    Result<void> authorize_launch(
+        const char* mode, const std::vector<std::string>& command, supervisor::SpawnSpec& spec
+    ) {
+        const std::string member = env_value(spec, launcher::kMemberName);
+        const std::string uid = env_value(spec, launcher::kUid);
+        if (!member.empty()) {
+            NL_TRY(const auto groups, check_member(group_, member, uid));
+            // This hides the groups of an earlier start.
+            spec.env.insert(
+                spec.env.begin(), fmt::format("{}={}", launcher::kGroups, fmt::join(groups, " "))
+            );
+        } else if (!allows_agent_user_) {
+            return fail(ErrorCode::PermissionDenied, "raw_exec is disabled");
+        } else if (uid != std::to_string(::geteuid())) {
+            return fail(
+                ErrorCode::PermissionDenied, "the agent has UID {} instead of {}", ::geteuid(), uid
+            );
+        }
+        spec.argv = {"nomad-lite-shim", mode};
+        spec.argv.insert(spec.argv.end(), command.begin(), command.end());
+        if (command.empty() || spec.encode().size() > kLaunchBytesMax) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "the command is empty, or exceeds {} bytes together with its environment",
+                kLaunchBytesMax
+            );
+        }
+        const std::scoped_lock lock(mutex_);
+        if (shim_.empty()) {
+            NL_TRY(shim_, install_shim(state_dir_ + "/user"));
+        }
+        spec.path = shim_;
+        return {};
+    }
+
+    /// Empty without a team.
+    const std::string group_;
+    /// True if raw_exec would run any command as the agent's user.
+    const bool allows_agent_user_;
+    const std::string state_dir_;
+    const std::string alloc_dir_;
+    const SubmitterLimits limits_;
+    std::mutex mutex_;
+    std::string shim_;
+};
+
+bool is_agent_user_denied(const DeniedIds& denied) {
+    if (denied.uids.empty() && denied.gids.empty()) {
+        return false;
+    }
+    const auto user = find_user(std::to_string(::geteuid()));
+    return !user || !check_ids(denied, *user);
+}
+
+}  // namespace
+
+Result<void> add_user_driver(DriverSetup& setup) {
+    NL_TRY(std::string group, team_group(setup.plugin(model::kUserDriver)));
+    NL_TRY(const RawExecOptions raw, raw_exec_options(setup));
+    const bool allows_agent_user =
+        raw.enabled && setup.allows("raw_exec") && !is_agent_user_denied(raw.denied_ids);
+    setup.add(std::make_unique<UserDriver>(setup, std::move(group), allows_agent_user));
+    return {};
+}
+
+}  // namespace nl::drivers
