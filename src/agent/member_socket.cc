@@ -4,6 +4,7 @@
 #include "agent/http/buffered_response.h"
 #include "agent/http/http_sink.h"
 #include "api/handling/member_proof.h"
+#include "api/member_peer.h"
 #include "api/regions/global_objects.h"
 #include "api/status.h"
 #include "drivers/submitter/team.h"
@@ -22,8 +23,9 @@ namespace nl::agent {
 namespace {
 
 /// A workflow may wait for hundreds of commands, each with a few connections.
-constexpr std::size_t kConnectionsPerMember = 4096;
-constexpr std::string_view kMemberPeerPrefix = "uid ";
+constexpr std::size_t kConnectionsPerMember = 2048;
+constexpr std::size_t kMemberBodyBytesMax = 64U << 10;
+constexpr std::size_t kMemberJobBytesMax = 8U << 20;
 
 /// A container's process may have a member's UID without being that person.
 std::string identify_member_peer(int socket) {
@@ -41,7 +43,7 @@ std::string identify_member_peer(int socket) {
     const bool is_on_host = ::fstat(process.get(), &owner) == 0 && owner.st_uid == peer.uid &&
                             ::fstatat(process.get(), "ns/pid", &theirs, 0) == 0 &&
                             ::stat("/proc/self/ns/pid", &ours) == 0 && theirs.st_ino == ours.st_ino;
-    return is_on_host ? fmt::format("{}{}", kMemberPeerPrefix, peer.uid) : "container";
+    return is_on_host ? fmt::format("{}{}", api::kMemberPeerPrefix, peer.uid) : "container";
 }
 
 struct MemberRequests {
@@ -50,12 +52,12 @@ struct MemberRequests {
     std::string group;
 
     Result<api::TeamMember> member_of(const api::Request& request) const {
-        if (!request.peer.starts_with(kMemberPeerPrefix)) {
+        if (!request.peer.starts_with(api::kMemberPeerPrefix)) {
             return fail(
                 ErrorCode::PermissionDenied, "a process in a container cannot act as a member"
             );
         }
-        const std::string number = request.peer.substr(kMemberPeerPrefix.size());
+        const std::string number = request.peer.substr(api::kMemberPeerPrefix.size());
         const auto uid = static_cast<std::uint32_t>(std::stoul(number));
         NL_TRY(std::string name, drivers::find_user_name(uid));
         NL_TRY_VOID(drivers::check_member(group, name, number));
@@ -64,10 +66,6 @@ struct MemberRequests {
                 ErrorCode::PermissionDenied,
                 "a member's name can have only letters, digits and -_.@"
             );
-        }
-        const std::string region(request.param("region").value_or(""));
-        if (!region.empty() && region != pump->backend().context().agent->region) {
-            return fail(ErrorCode::PermissionDenied, "members can use only this region");
         }
         return api::TeamMember{std::move(name), uid, options.node};
     }
@@ -132,6 +130,9 @@ Result<std::unique_ptr<io::http::HttpServer>> open_member_socket(
     io::http::ServerOptions server_options;
     server_options.addresses = {"unix://" + path};
     server_options.limits.connections_per_client_max = kConnectionsPerMember;
+    server_options.limits.body_bytes_for = [](std::string_view, std::string_view route) {
+        return route.starts_with("/v1/job") ? kMemberJobBytesMax : kMemberBodyBytesMax;
+    };
     server_options.identify_local_peer = identify_member_peer;
     NL_TRY(
         auto server,

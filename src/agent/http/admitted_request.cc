@@ -13,6 +13,7 @@ void AdmittedRequest::begin(ApiPump& pump, Asker asker, api::Request request) {
     question.path = "/v1/acl/admission";
     question.raw_path = question.path;
     question.headers = request.headers;
+    question.peer = request.peer;
     question.query = {{"method", request.method}, {"path", request.path}};
     if (const auto ns = request.param("namespace")) {
         question.query.push_back({"namespace", std::string(*ns)});

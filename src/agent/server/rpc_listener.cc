@@ -6,6 +6,9 @@
 #include "agent/http/server_headers.h"
 #include "agent/http/traced_request.h"
 #include "api/cluster/removed_machines.h"
+#include "api/handling/access.h"
+#include "api/member_peer.h"
+#include "base/strings.h"
 #include "io/clock.h"
 #include "io/files.h"
 
@@ -116,6 +119,15 @@ void RpcListener::handle_forwarded_request(
         return;
     }
     strip_untrusted_headers(*request, policy_, call.names);
+    if (request->peer.starts_with(api::kMemberPeerPrefix) &&
+        !check_role(policy_, PeerRole::Server, call.names)) {
+        // A node speaks only for its own socket.
+        const auto parts = strings::split(api::token_of(*request), ":");
+        const Uuid node = Uuid::parse(parts.size() > 1 ? parts[1] : "").value_or(Uuid{});
+        if (std::ranges::count(call.names, api::node_certificate_name(node)) == 0) {
+            request->peer.clear();
+        }
+    }
     std::string key(request->header(kForwardKey).value_or(""));
     const auto sink = trace_request(
         *request, std::make_shared<RpcSink>(responder, pump->forwarded(), std::move(key)), false

@@ -14,6 +14,7 @@
 #include "model/service_registration.h"
 #include "protocol/node_calls.h"
 #include "protocol/port_calls.h"
+#include "state/queries/trusted_nodes.h"
 #include "wire/json.h"
 
 #include <charconv>
@@ -39,7 +40,7 @@ std::expected<WaitNode, Response> alloc_call(
         return std::unexpected(error_response(id.error()));
     }
     const auto alloc = context.state.alloc(*id);
-    if (!alloc) {
+    if (!alloc || state::is_hidden_from_its_node(context.state, *alloc)) {
         return std::unexpected(text_response(404, fmt::format("Unknown allocation \"{}\"", text)));
     }
     WaitNode call;

@@ -6,11 +6,13 @@
 #include "api/handling/json_text.h"
 #include "api/handling/params.h"
 #include "api/handling/reading.h"
+#include "api/member_peer.h"
 #include "api/routes.h"
 #include "api/status.h"
 #include "base/codec.h"
 #include "jobspec/driver_options.h"
 #include "protocol/node_calls.h"
+#include "state/queries/trusted_nodes.h"
 #include "wire/value_json.h"
 
 #include <fmt/format.h>
@@ -139,7 +141,7 @@ private:
             return;
         }
         waits_for_token_ = false;
-        if (!token.empty()) {
+        if (!token.empty() && !request_.peer.starts_with(kMemberPeerPrefix)) {
             std::erase_if(request_.headers, [](const NameValue& field) {
                 return field.name == "x-nomad-token";
             });
@@ -293,7 +295,7 @@ std::expected<state::AllocView, Refusal> find_alloc(
 ) {
     const auto id = Uuid::parse(text);
     const auto alloc = id ? context.state.alloc(*id) : std::nullopt;
-    if (!alloc) {
+    if (!alloc || state::is_hidden_from_its_node(context.state, *alloc)) {
         return std::unexpected(Refusal{404, fmt::format("Unknown allocation \"{}\"", text)});
     }
     return *alloc;

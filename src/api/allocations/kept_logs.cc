@@ -5,6 +5,8 @@
 #include "api/handling/params.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "model/runs/submitter.h"
+#include "state/queries/trusted_nodes.h"
 
 #include <fmt/format.h>
 
@@ -84,7 +86,8 @@ private:
     void take(const Item& item, const Context& context) {
         const auto kept = decode<protocol::KeptLogs>(item.bytes);
         if (!kept || kept->alloc_id != wanted_.alloc_id ||
-            !may_read_logs(context, kept->namespace_)) {
+            !may_read_logs(context, kept->namespace_) ||
+            !are_authentic_logs(context, *kept, nodes_[item.call])) {
             return;
         }
         if (mistake_) {
@@ -125,7 +128,8 @@ public:
             deadline_ = context.now + kRetainedLogsTimeout;
         } else if (const auto* item = std::get_if<Item>(&input)) {
             if (auto kept = decode<protocol::KeptLogs>(item->bytes);
-                kept && found_.size() < kListedMax && may_read_logs(context, kept->namespace_)) {
+                kept && found_.size() < kListedMax && may_read_logs(context, kept->namespace_) &&
+                are_authentic_logs(context, *kept, nodes_[item->call])) {
                 found_.emplace_back(nodes_[item->call], std::move(*kept));
             }
         } else if (std::holds_alternative<SourceEnded>(input)) {
@@ -265,6 +269,15 @@ Outcome stream_retained_logs(
 
 std::span<const Route> kept_log_routes() {
     return kKeptLogRoutes;
+}
+
+bool are_authentic_logs(const Context& context, const protocol::KeptLogs& logs, const Uuid& node) {
+    if (!model::is_member_namespace(logs.namespace_)) {
+        return true;
+    }
+    const model::Namespace* ns = context.state.namespace_(logs.namespace_);
+    return ns != nullptr && ns->create_index < logs.job_created &&
+           state::is_trusted_node(context.state, node);
 }
 
 }  // namespace nl::api

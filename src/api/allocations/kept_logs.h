@@ -37,4 +37,8 @@ Outcome stream_retained_logs(
     const Context& context
 );
 
+/// Returns false for a member's logs that are on an untrusted node, or that belong to an earlier
+/// user with the same name.
+bool are_authentic_logs(const Context& context, const protocol::KeptLogs& logs, const Uuid& node);
+
 }  // namespace nl::api

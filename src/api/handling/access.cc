@@ -4,6 +4,7 @@
 #include "api/handling/params.h"
 #include "api/handling/stored_settings.h"
 #include "api/handling/writing.h"
+#include "api/member_peer.h"
 #include "api/status.h"
 #include "api/task_api.h"
 #include "base/check.h"
@@ -163,6 +164,14 @@ std::shared_ptr<const Caller> anonymous_caller(const Context& context) {
         add_policy(policies, context.state, kAnonymousPolicy);
     }
     caller->acl = compiled(std::move(policies), context);
+    return caller;
+}
+
+Result<std::shared_ptr<const Caller>> authenticate_request(const Request& request, const Context& context) {
+    NL_TRY(auto caller, authenticate(token_of(request), context));
+    if (caller->member && request.peer != fmt::format("{}{}", kMemberPeerPrefix, caller->member->uid)) {
+        return std::unexpected(permission_denied());
+    }
     return caller;
 }
 
@@ -456,13 +465,13 @@ Result<Admission> admit(
     }
     if (route.rule == "anon") {
         // A token that is not valid does not close what is open to everyone.
-        auto caller = authenticate(token_of(request), context);
+        auto caller = authenticate_request(request, context);
         return Admission{caller ? *caller : anonymous_caller(context)};
     }
     if (gives_two_tokens(request)) {
         return std::unexpected(permission_denied());
     }
-    NL_TRY(auto caller, authenticate(token_of(request), context));
+    NL_TRY(auto caller, authenticate_request(request, context));
     const AccessDecision verdict = caller->acl->is_management() && route.rule != "token"
                                 ? AccessDecision::Yes
                                 : check_rule(route.rule, request, path, context, *caller);
@@ -519,6 +528,7 @@ Outcome handle_admitted(
     guard->request.path = request.path;
     guard->request.query = request.query;
     guard->request.headers = request.headers;
+    guard->request.peer = request.peer;
     guard->route = &route;
     guard->path = path;
     return guarded(std::move(outcome), guard, admission.caller);

@@ -117,6 +117,8 @@ Value with_verdict(Value row, const model::Verdict& verdict) {
 
 Value filtered_node(const model::Node& node, const VerdictFilter& filter, wire::ValueOptions only) {
     Value row = wire::to_value(node, only);
+    // A filter could otherwise test the secret one digit at a time.
+    row.as_map()->insert_or_assign("SecretID", "");
     return filter.names_verdict ? with_verdict(std::move(row), server::node_verdict(node)) : row;
 }
 

@@ -7,7 +7,9 @@
 #include "api/jobs/access_logs.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "model/runs/submitter.h"
 #include "protocol/node_calls.h"
+#include "state/queries/trusted_nodes.h"
 
 #include <fmt/format.h>
 
@@ -88,7 +90,8 @@ std::vector<TaskOutput> outputs_of(const Context& c, const JobLogsQuery& request
             }
             for (const char* type : {"stdout", "stderr"}) {
                 if (requested.type.empty() || requested.type == type) {
-                    out.push_back({alloc.id(), alloc.node_id(), task, type});
+                    const bool is_gone = state::is_hidden_from_its_node(context.state, alloc);
+                    out.push_back({alloc.id(), is_gone ? Uuid{} : alloc.node_id(), task, type});
                 }
             }
         }
@@ -231,6 +234,7 @@ private:
         const auto kept = decode<protocol::KeptLogs>(item.bytes);
         const auto job = context.state.job(query_.namespace_, query_.job_id);
         if (!kept || context.state.alloc(kept->alloc_id) ||
+            !are_authentic_logs(context, *kept, outputs_[item.call].node) ||
             (job != nullptr && kept->job_id == job->id && kept->job_created != job->create_index) ||
             (!query_.alloc.is_nil() && query_.alloc != kept->alloc_id) ||
             (!query_.group.empty() && query_.group != kept->task_group)) {
@@ -412,6 +416,11 @@ Outcome job_logs(const Request& request, const PathValues& path, const Context& 
     NL_TRY(auto requested, parse_job_logs_query(request, path));
     requested.job_id = latest_launch_id(context.state, requested.namespace_, requested.job_id);
     std::vector<Uuid> log_nodes = nodes_with_retained_logs(context);
+    if (model::is_member_namespace(requested.namespace_)) {
+        std::erase_if(log_nodes, [&](const Uuid& id) {
+            return !state::is_trusted_node(context.state, id);
+        });
+    }
     if (context.state.job(requested.namespace_, requested.job_id) == nullptr && log_nodes.empty()) {
         return text_response(404, "job not found");
     }

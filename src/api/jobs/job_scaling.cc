@@ -6,6 +6,7 @@
 #include "api/jobs/job_handlers.h"
 #include "api/status.h"
 #include "model/answers/job_answers.h"
+#include "model/runs/submitter.h"
 #include "state/commands/job.h"
 #include "wire/json.h"
 
@@ -52,6 +53,11 @@ std::optional<Response> scale_problem(
     }
     if (!scale.count) {
         return {};
+    }
+    if (!group.tasks.empty() && group.tasks[0].driver == model::kUserDriver) {
+        return text_response(
+            400, "a job of `job submit -here` runs once for each input, and cannot be scaled"
+        );
     }
     const bool everywhere = job.type == "system" || job.type == "sysbatch";
     if (everywhere && (*scale.count < 0 || *scale.count > 1)) {

@@ -343,6 +343,9 @@ Outcome deregister_once(
                 )
             );
         }
+        if (priority != 0 && caller_of(context).member) {
+            return text_response(400, "a team's members cannot set the priority of an evaluation");
+        }
         // 0 is what clients send for none.
         if (priority < 0 || priority > 100) {
             return text_response(400, "Eval priority must be between 1 and 100 inclusively");

@@ -4,6 +4,7 @@
 #include "api/handling/listing.h"
 #include "api/handling/params.h"
 #include "api/handling/reading.h"
+#include "api/handling/visible_verdicts.h"
 #include "api/routes.h"
 #include "api/status.h"
 #include "model/allocation/device_share.h"
@@ -103,7 +104,7 @@ Outcome usage_sums(const Request& request, const PathValues&, const Context& con
             std::map<std::string, model::NodeUsageGroup> groups;
             for (const model::Node& node : c.state.nodes()) {
                 NL_TRY(const bool takes, list_takes(filter, [&](auto only) {
-                           return wire::to_value(node, only);
+                           return filtered_node(node, VerdictFilter("", StatusOf::Node), only);
                        }));
                 if (!takes) {
                     continue;

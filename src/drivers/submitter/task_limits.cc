@@ -5,6 +5,7 @@
 #include "drivers/processes/cgroup_controllers.h"
 #include "drivers/programs/launcher.h"
 #include "io/files.h"
+#include "model/runs/submitter.h"
 
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -13,6 +14,9 @@
 
 namespace nl::drivers {
 namespace {
+
+/// The exec driver has the same limit.
+constexpr std::string_view kMemberProcessesMax = "8192";
 
 void require_cgroup_setting(
     supervisor::SpawnSpec& spec, const std::string& file, std::string_view value
@@ -89,13 +93,22 @@ void SubmitterLimits::apply(const client::TaskSpec& task, supervisor::SpawnSpec&
     if (limits_memory_) {
         limit_memory(task, launcher);
     }
+    if (model::is_member_namespace(task.namespace_) && root_.mode != CgroupMode::None &&
+        has_cgroup_controller("pids")) {
+        require_cgroup_setting(
+            launcher, cgroup_of(task.id, "pids") + "/pids.max", kMemberProcessesMax
+        );
+        if (root_.mode == CgroupMode::V1) {
+            launcher.cgroups.push_back(cgroup_of(task.id, "pids"));
+        }
+    }
     if (limits_devices_) {
         limit_gpus(task, launcher);
     }
 }
 
 void SubmitterLimits::join(const client::TaskId& id, supervisor::SpawnSpec& process) const {
-    for (const char* controller : {"memory", "devices"}) {
+    for (const char* controller : {"memory", "devices", "pids"}) {
         if (root_.mode == CgroupMode::V1 && io::exists(cgroup_of(id, controller))) {
             process.cgroups.push_back(cgroup_of(id, controller));
         }

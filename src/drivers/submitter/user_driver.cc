@@ -127,6 +127,11 @@ public:
         start_process(task, std::move(spec), ticket);
     }
 
+    void signal(const client::TaskId& id, int number, Ticket ticket) override {
+        // SIGSTOP would stop the launcher, which could not pass it on.
+        SupervisedDriver::signal(id, number == SIGSTOP ? SIGTSTP : number, ticket);
+    }
+
     Result<std::unique_ptr<client::ExecProcess>> exec(
         const client::TaskId& id, const client::ExecSpec& request, client::ExecHandlers handlers
     ) override {

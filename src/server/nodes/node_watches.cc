@@ -355,6 +355,10 @@ Result<Bytes> NodeStreams::look_for_task(
 Result<Bytes> NodeStreams::look(
     const Uuid& node, const protocol::WatchRequest& request, const Now& at
 ) const {
+    if (const auto own = at.snapshot.alloc(request.alloc_id);
+        own && state::is_hidden_from_its_node(at.snapshot, *own)) {
+        return fail(ErrorCode::PermissionDenied, "Permission denied");
+    }
     if (request.kind == protocol::kVolumeWatch) {
         return volume_answer(at.snapshot, node, request, options_.open_variable);
     }

@@ -96,3 +96,16 @@ def test_a_member_can_register_only_a_plain_command(lab, place, key, value):
 def test_not_even_a_management_token_registers_a_job_as_a_member(lab):
     for namespace in ("user.one", "default"):
         assert "only a team's members" in lab.refused("job", "run", "-json", "-", given=json.dumps({"Job": job_of(lab) | {"Namespace": namespace}}))
+
+
+def test_a_filter_cannot_test_a_nodes_secret(lab):
+    node, secret = lab.node_identity()
+    for route in ("nodes?", "nodes?sort=name&", "nodes/usage?", "node/pool/default/nodes?"):
+        right, wrong, found = (lab.get(f"/v1/{route}filter={key}==%22{value}%22") for key, value in (("SecretID", secret), ("SecretID", node), ("ID", node)))
+        assert right == wrong != found, route
+
+
+def test_a_member_can_neither_jump_the_queue_nor_add_items_without_inputs(lab):
+    assert lab.call("one", "DELETE", f"/v1/job/{lab.job}?namespace=user.one&eval_priority=100")[0] == 400
+    assert lab.call("one", "PUT", "/v1/jobs", {"Job": job_of(lab), "EvalPriority": 100})[0] == 400
+    assert "cannot be scaled" in lab.sh("one", f"nomad-lite job scale {lab.job} 5", code=1).stderr

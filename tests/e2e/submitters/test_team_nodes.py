@@ -27,7 +27,7 @@ def test_a_job_runs_on_another_node_only_with_trust_its_directory_and_its_uid():
 
         first.cli("user", "trust", "gpu2")
         assert [machine.here("one", "hostname").stdout for machine in (first, second)] == ["gpu1\n", "gpu2\n"]
-        assert "Permission denied" in second.refused("job", "status", "-namespace", "user.two", NOMAD_TOKEN=proof.replace(":one:", ":two:"))
+        assert "Permission denied" in second.refused("job", "status", "-namespace", "user.one", NOMAD_TOKEN=proof), "a proof works only through the socket"
         remote = "nomad-lite job submit -here -wait -node gpu2 'hostname >> ran'"
         assert "node gpu2 cannot use /var/lib/home/one: it is not shared" in first.sh("one", remote, code=125).stderr
         assert "node gpu2 cannot enter /var/lib/home/one/new" in first.sh("one", f"mkdir new; cd new; {remote}", code=125).stderr
