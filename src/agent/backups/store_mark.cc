@@ -61,8 +61,9 @@ api::StoreObservation observe_store(
         out.wrong_path = path;
         return out;
     }
-    const bool marks = identity.accepts_any ? use == StoreUse::BackUp
-                                            : backups == Presence::Present && use != StoreUse::Read;
+    const bool marks = backups == Presence::Present
+                           ? use != StoreUse::Read
+                           : identity.accepts_any && use == StoreUse::BackUp;
     // A store that cannot take the mark is still recognized by its backups.
     if (marks && drivers::open_output_directory(path, {})->put(identity.new_mark, "")) {
         out.mark = identity.new_mark;

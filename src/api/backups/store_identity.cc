@@ -17,6 +17,7 @@ namespace {
 constexpr const char* kStoreRecordPath = "nomad/backups/_store";
 constexpr std::size_t kStoreMarkBytes = 8;
 constexpr std::size_t kKnownBackupsMax = 500;
+constexpr std::size_t kEarlierMarksMax = 32;
 constexpr std::size_t kWrongStoresMax = 16;
 /// After a reboot, a share may be mounted a little later than the agent starts.
 constexpr Duration kWrongStoreNoticeDelay = seconds(30);
@@ -29,7 +30,16 @@ struct StoreRecord {
     bool is_confirmed{};
     /// The directories that are not the store, by observer.
     StringMap wrong_paths{};
-    NL_FIELDS(StoreRecord, (1, mark), (2, configuration), (3, is_confirmed), (4, wrong_paths))
+    /// Directories that were accepted before remain so, because people rotate their backup disks.
+    std::vector<std::string> earlier_marks{};
+    NL_FIELDS(
+        StoreRecord,
+        (1, mark),
+        (2, configuration),
+        (3, is_confirmed),
+        (4, wrong_paths),
+        (5, earlier_marks)
+    )
 };
 
 /// Returns the record as it applies to the current configuration. The new mark is derived from
@@ -44,7 +54,12 @@ Result<StoreRecord> current_store_record(const Context& context) {
         hex_encode(crypto::hkdf_sha256(store.grant_key, "", "store mark", kStoreMarkBytes));
     NL_TRY(const std::string json, read_internal_record(context, kStoreRecordPath));
     NL_TRY(const StoreRecord record, wire::from_json<StoreRecord>(json));
-    return record.configuration == configuration ? record : StoreRecord{record.mark, configuration};
+    return record.configuration == configuration ? record
+                                                 : StoreRecord{
+                                                       .mark = record.mark,
+                                                       .configuration = configuration,
+                                                       .earlier_marks = record.earlier_marks
+                                                   };
 }
 
 std::string wrong_store_advice(const OutputStoreConfig& store) {
@@ -110,6 +125,10 @@ StoreRecord with_observation(
         return machine.empty() || machine == machine_of(observer);
     });
     if (!record.is_confirmed && !seen.mark.empty()) {
+        if (!record.mark.empty() && record.mark != seen.mark) {
+            record.earlier_marks.insert(record.earlier_marks.begin(), record.mark);
+            record.earlier_marks.resize(std::min(record.earlier_marks.size(), kEarlierMarksMax));
+        }
         record.mark = seen.mark;
         record.is_confirmed = true;
     }
@@ -135,6 +154,9 @@ Result<StoreIdentity> store_identity(const Context& context, const std::string& 
     };
     NL_TRY(out.known_backups, backups_in_store(context, repositories));
     out.accepts_any = !record.is_confirmed && out.known_backups.empty();
+    out.known_backups.insert(
+        out.known_backups.begin(), record.earlier_marks.begin(), record.earlier_marks.end()
+    );
     return out;
 }
 

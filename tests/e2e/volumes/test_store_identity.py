@@ -41,11 +41,13 @@ def test_an_empty_mount_point_takes_no_backup_until_it_is_accepted(tmp_path):
         shell(agent, BACK_UP)
         assert not advice(agent)
 
-        # The first store is now a different one.
+        # Both disks can now be rotated.
         (tmp_path / "store").rename(tmp_path / "second")
         (tmp_path / "share").rename(tmp_path / "store")
-        shell(agent, BACK_UP, fails=True)
         shell(agent, "nomad-lite volume restore -replace files")
+        shell(agent, BACK_UP)
+        unmount(tmp_path)
+        shell(agent, BACK_UP, fails=True)
         shutil.rmtree(tmp_path / "store")
         shutil.copytree(tmp_path / "second", tmp_path / "store")
         until("the condition to end", lambda: not advice(agent))
