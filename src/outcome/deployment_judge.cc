@@ -219,7 +219,7 @@ DeploymentJudge::Problem DeploymentJudge::problem_of(
             return DeploymentOutcome{
                 failed(fmt::format(
                     "{} is down, and still fails its healthcheck. If it needs longer to start, "
-                    "raise start_period",
+                    "raise start_period, or deploy it again",
                     alloc.group
                 )),
                 Cause::Application

@@ -51,6 +51,9 @@ struct CountFacts {
     /// True if the running version's file had a count, which the user has therefore deleted.
     bool had_count{};
     bool is_within_limits{};
+    /// True if a Compose service gains a fixed port or a writable mount, which it was not scaled
+    /// with.
+    bool gains_exclusive_resource{};
 };
 
 bool keeps_count(const CountFacts& facts);

@@ -404,7 +404,9 @@ private:
         label_with_commit(job, inputs.images, inputs.commit, before_);
         pin_images(job, inputs.pins);
         if (source_.has_generation_record()) {
-            NL_TRY(taken_over_counts_, keep_scaled_counts(api_, job, before_));
+            NL_TRY(
+                taken_over_counts_, keep_scaled_counts(api_, job, before_, project() != nullptr)
+            );
         }
         return job;
     }

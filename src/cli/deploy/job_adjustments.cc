@@ -49,6 +49,23 @@ Result<bool> has_scaled_count(Api& api, Doc job, Doc group) {
     return false;
 }
 
+/// Counts the group's fixed ports and writable mounts.
+std::int64_t exclusive_resources(Doc group) {
+    std::int64_t count = std::ssize(group["Networks"].at(0)["ReservedPorts"].list());
+    for (const Doc task : group["Tasks"].list()) {
+        count += std::ranges::count_if(task["VolumeMounts"].list(), [](Doc mount) {
+            return !mount["ReadOnly"].flag();
+        });
+        count += std::ranges::count_if(task["Config"]["mount"].list(), [](Doc mount) {
+            return !mount["readonly"].flag() && mount["type"].text() != "tmpfs";
+        });
+        count += std::ranges::count_if(task["Config"]["volumes"].list(), [](Doc mount) {
+            return !mount.text().contains(":ro");
+        });
+    }
+    return count;
+}
+
 }  // namespace
 
 Doc find_by_name(Doc list, const std::string& name) {
@@ -118,7 +135,9 @@ Value with_adjustments(Value job, const release::Adjustments& adjustments) {
     return job;
 }
 
-Result<std::set<std::string>> keep_scaled_counts(Api& api, Value& job, Doc registered) {
+Result<std::set<std::string>> keep_scaled_counts(
+    Api& api, Value& job, Doc registered, bool is_compose
+) {
     std::set<std::string> taken_over;
     for (Value* group : member_objects(job, "TaskGroups")) {
         const std::string name = Doc(*group)["Name"].text();
@@ -141,7 +160,9 @@ Result<std::set<std::string>> keep_scaled_counts(Api& api, Value& job, Doc regis
             .was_scaled = was_scaled,
             .had_count = release::outline_job_file(source).counted_groups.contains(name),
             .is_within_limits = limits.is_null() || (limits["Min"].integer() <= count &&
-                                                     count <= limits["Max"].integer())
+                                                     count <= limits["Max"].integer()),
+            .gains_exclusive_resource =
+                is_compose && exclusive_resources(*group) > exclusive_resources(running)
         };
         if (release::keeps_count(facts)) {
             (*group->as_map())["Count"] = count;

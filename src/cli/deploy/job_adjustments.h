@@ -11,7 +11,9 @@ Value with_adjustments(Value job, const release::Adjustments& adjustments);
 
 /// Gives each group without a count the one that `registered` was scaled to, unless that is zero.
 /// Returns the groups whose file now spells out the scaled count.
-Result<std::set<std::string>> keep_scaled_counts(Api& api, Value& job, Doc registered);
+Result<std::set<std::string>> keep_scaled_counts(
+    Api& api, Value& job, Doc registered, bool is_compose
+);
 /// Such a file need not make a new version, so a scaling event records that the count is now its
 /// own.
 Result<void> record_taken_over_counts(

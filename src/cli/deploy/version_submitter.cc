@@ -1,6 +1,7 @@
 #include "cli/deploy/version_submitter.h"
 
 #include "cli/deploy/address.h"
+#include "cli/deploy/job_adjustments.h"
 #include "cli/follow/observe.h"
 #include "cli/job/job_changed.h"
 #include "cli/requests/wait.h"
@@ -47,6 +48,24 @@ outcome::EarlyRevert early_revert_of(
         }
     }
     return out;
+}
+
+/// Someone who deploys a failed version again knows that it needs longer than its check allows.
+Result<void> exempt_repeated_attempts(Api& api, Doc job, outcome::EarlyRevert& revert) {
+    if (revert.groups.empty()) {
+        return {};
+    }
+    NL_TRY(const Value history, api.find_if_allowed({"job", job["ID"].text(), "versions"}));
+    std::erase_if(revert.groups, [&](const auto& group) {
+        const auto tasks_of = [&](Doc version) {
+            return find_by_name(version["TaskGroups"], group.first)["Tasks"].list();
+        };
+        return std::ranges::any_of(Doc(history)["Versions"].list(), [&](Doc version) {
+            return version["Version"].integer() < job["Version"].integer() &&
+                   !version["Stable"].flag() && tasks_of(version) == tasks_of(job);
+        });
+    });
+    return {};
 }
 
 }  // namespace
@@ -103,6 +122,7 @@ Result<void> VersionSubmitter::submit(
         );
     } else if (!is_settled) {
         registered_->early_revert = early_revert_of(stored, project_, crowded);
+        NL_TRY_VOID(exempt_repeated_attempts(api_, stored, registered_->early_revert));
         NL_TRY_VOID(follow_version(context_, api_, file_, *registered_));
         is_released_ = true;
         NL_TRY_VOID(follow_last_steps(context_, api_, file_, *registered_));

@@ -90,6 +90,28 @@ def test_a_hung_service_that_stopped_first_for_lack_of_room_is_reverted_early(pr
 
 
 @long_test
+def test_a_second_attempt_gives_a_slow_service_its_time(project):
+    web = {"image": "local/app:1", "init": True, "healthcheck": {"test": "test -e /ready", "interval": "2s", "start_period": "5s"}, "ports": ["8080"]}
+    project.write(web=web | {"command": ["sh", "-c", "touch /ready; httpd -f -p 8080 -h /www"]})
+    project.deploy()
+    with without_free_memory(project.site):
+        project.write(web=web | {"command": ["sh", "-c", "sleep 65; touch /ready; httpd -f -p 8080 -h /www"]})
+        assert "deploy it again" in project.deploy(code=1)
+        project.deploy()
+
+
+def test_a_scaled_service_returns_to_one_instance_when_it_gains_a_volume_or_a_fixed_port(project):
+    plain = {"image": "local/app:1"}
+    project.write(a=plain, b=plain)
+    project.deploy()
+    for service in "ab":
+        project.cli("job", "scale", project.job, service, "2")
+    project.write(a=plain | {"volumes": ["rows:/rows"]}, b=plain | {"ports": ["9099:9099/udp"]})
+    assert "The count of a falls from 2 to 1" in project.deploy()
+    assert project.counts() == {"a": 1, "b": 1}
+
+
+@long_test
 def test_a_migration_that_does_not_run_in_one_group_is_named(project):
     project.write(MIGRATIONS, migrate=MIGRATE | {"command": ["sh", "-c", "cat /app/migrations/* > /app/schema"], "volumes": [".:/app"]}, web=WEB)
     project.deploy("-spread=false")
