@@ -157,6 +157,7 @@ Outcome admission(const Request& request, const PathValues&, const Context& cont
     asked.method = text_param(request, "method");
     asked.path = text_param(request, "path");
     asked.headers = request.headers;
+    asked.peer = request.peer;
     for (const auto& parameter : request.query) {
         if (parameter.name == "namespace") {
             asked.query.push_back(parameter);

@@ -90,7 +90,7 @@ std::vector<TaskOutput> outputs_of(const Context& c, const JobLogsQuery& request
             }
             for (const char* type : {"stdout", "stderr"}) {
                 if (requested.type.empty() || requested.type == type) {
-                    const bool is_gone = state::is_hidden_from_its_node(context.state, alloc);
+                    const bool is_gone = state::is_hidden_from_its_node(c.state, alloc);
                     out.push_back({alloc.id(), is_gone ? Uuid{} : alloc.node_id(), task, type});
                 }
             }
