@@ -165,7 +165,7 @@ Result<void> ResultCollector::download(
         const auto prepare = [&](const std::string& partial) -> Result<void> {
             NL_TRY(checksum, drivers::sha256_of_file(partial));
             apply_stored_attributes(stored, partial);
-            return files_.prepare(path, checksum);
+            return files_.prepare(partial, path, checksum);
         };
         if (!keeps_existing || drivers::sha256_of_file(path) != checksum) {
             NL_TRY_VOID(download_output(api_, job_, file, path, prepare));

@@ -8,6 +8,8 @@
 #include "io/unique_fd.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -22,6 +24,9 @@ namespace fs = std::filesystem;
 /// The record is rotated once at this size, so it remembers at least 250,000 files.
 constexpr std::uintmax_t kWrittenRecordBytesMax = 8 << 20;
 constexpr std::size_t kWrittenKeyLength = 32;
+/// Unlike the record, it is there for other users, in CI, and after the directory has moved. Not
+/// every file system has such attributes.
+constexpr const char* kResultAttribute = "user.nomad-lite.result";
 constexpr const char* kRotatedRecordSuffix = ".1";
 /// This leaves room for the suffix within the length of a file name.
 constexpr std::size_t kSavedNameBytesMax = 230;
@@ -74,7 +79,17 @@ ResultFiles::ResultFiles(const Context& context, std::string directory)
     }
 }
 
+std::string ResultFiles::mark_of(const std::string& path, const std::string& checksum) const {
+    const std::string name = fs::path(path).lexically_relative(directory_);
+    return hex_encode(crypto::sha256(checksum + name)).substr(0, kWrittenKeyLength);
+}
+
 bool ResultFiles::was_downloaded(const std::string& path, const std::string& checksum) {
+    std::string mark(kWrittenKeyLength, '\0');
+    if (::lgetxattr(path.c_str(), kResultAttribute, mark.data(), mark.size()) > 0 &&
+        mark == mark_of(path, checksum)) {
+        return true;
+    }
     if (!without_paths_) {
         without_paths_ = DownloadRecord::read_without_paths(context_.env());
         for (const char* suffix : {"", kRotatedRecordSuffix}) {
@@ -125,7 +140,9 @@ Result<void> ResultFiles::save(const fs::path& path) {
     return {};
 }
 
-Result<void> ResultFiles::prepare(const std::string& path, const std::string& checksum) {
+Result<void> ResultFiles::prepare(
+    const std::string& result, const std::string& path, const std::string& checksum
+) {
     std::error_code ignored;
     const fs::file_status status = fs::symlink_status(path, ignored);
     // Renaming a file never replaces a directory.
@@ -138,7 +155,13 @@ Result<void> ResultFiles::prepare(const std::string& path, const std::string& ch
             }
             NL_TRY_VOID(save(path));
         }
+        if (present != checksum && context_.flags().given("attach")) {
+            // Since the job ended, `make` may have built something newer from the replaced file.
+            ::utimensat(AT_FDCWD, result.c_str(), nullptr, 0);
+        }
     }
+    const std::string mark = mark_of(path, checksum);
+    ::setxattr(result.c_str(), kResultAttribute, mark.data(), mark.size(), 0);
     record(path, checksum);
     return {};
 }
@@ -148,7 +171,7 @@ Result<void> ResultFiles::rename(const std::string& from, const std::string& to)
     if (!was_downloaded(from, checksum)) {
         return failure("{} is not a downloaded result", from);
     }
-    NL_TRY_VOID(prepare(to, checksum));
+    NL_TRY_VOID(prepare(from, to, checksum));
     if (::rename(from.c_str(), to.c_str()) != 0) {
         return failure("cannot rename {}: {}", from, std::strerror(errno));
     }

@@ -18,13 +18,16 @@ public:
     /// Files are saved below `directory`.
     ResultFiles(const Context& context, std::string directory);
 
-    /// Makes way for a result with this SHA-256, which the caller then renames to `path`.
-    Result<void> prepare(const std::string& path, const std::string& checksum);
+    /// Makes way for the file `result` with this SHA-256, which the caller then renames to `path`.
+    Result<void> prepare(
+        const std::string& result, const std::string& path, const std::string& checksum
+    );
     /// Gives a result another name, and puts back the file that it had displaced. Errors: `from` is
     /// not, or is no longer, only a download.
     Result<void> rename(const std::string& from, const std::string& to);
 
 private:
+    std::string mark_of(const std::string& path, const std::string& checksum) const;
     bool was_downloaded(const std::string& path, const std::string& checksum);
     void record(const std::string& path, const std::string& checksum);
     Result<void> save(const std::filesystem::path& path);

@@ -80,6 +80,22 @@ def test_the_results_of_the_last_release_are_replaced_without_saving(agent, tmp_
     assert os.listdir(tmp_path) == ["x"] and (tmp_path / "x").read_text() == "2"
 
 
+def test_results_do_not_pile_up_without_the_cache(agent, tmp_path, tmp_path_factory, monkeypatch):
+    for number in range(10):
+        monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path_factory.mktemp("cache")))
+        run(agent, tmp_path, "-collect", "out", f"echo {number} > out")
+    assert saved(tmp_path) == []
+
+
+def test_a_late_download_is_not_older_than_what_was_built_from_the_last_result(agent, tmp_path):
+    run(agent, tmp_path, "-collect", "out", "echo 1 > out")
+    job = submit(agent, "-collect", "out", "echo 2 > out").stdout.strip()
+    agent.api().wait("the job's end", f"/v1/job/{job}", lambda found: found["Status"] == "dead")
+    (tmp_path / "report").touch()
+    assert submit(agent, "-attach", job, cwd=tmp_path).returncode == 0
+    assert (tmp_path / "out").stat().st_mtime_ns >= (tmp_path / "report").stat().st_mtime_ns
+
+
 def test_times_and_the_executable_bit_survive_both_ways(agent, tmp_path):
     write(tmp_path, {"in/a b%.sh": "true"})
     (tmp_path / "in/a b%.sh").chmod(0o755)
