@@ -41,8 +41,14 @@ bool is_dead_instance(const RestartedJob& job, const Allocations& allocs, const 
     if (group.runs_to_completion) {
         return dead.is_wanted && dead.version == job.version;
     }
+    if (job.runs_on_every_node) {
+        // A later version would have replaced it, unless that version excludes its node.
+        const bool wants_node =
+            dead.version == job.version && !job.ineligible_nodes.contains(dead.node);
+        return dead.is_wanted && (wants_node || present == 0);
+    }
     // The servers also stop a service's failed allocation whose replacement finds no node.
-    return job.runs_on_every_node ? dead.is_wanted : present < group.count;
+    return present < group.count;
 }
 
 bool has_crashed_since(const Allocation& before, const Allocation& now) {

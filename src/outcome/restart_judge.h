@@ -24,6 +24,8 @@ struct RestartedJob {
     bool runs_on_every_node{};
     /// The selected groups.
     Map<RestartedGroup> groups{};
+    /// The nodes that take no work, where a system job wants no new instance.
+    std::set<std::string> ineligible_nodes{};
 };
 
 /// Describes a check of the allocation that does not pass, or returns "". It costs a request.

@@ -13,6 +13,8 @@ namespace {
 constexpr Duration kChangeNoticedWithin = seconds(5);
 /// A rollout in which no allocation has its turn for this long waits for missing instances.
 constexpr Duration kRolloutHeldAfter = seconds(10);
+/// A first start may crash until a service that it needs is up.
+constexpr std::int64_t kFirstStartRestartsMax = 3;
 constexpr const char* kUnrelatedOutage = "that did not begin with this value";
 constexpr const char* kUnreadItems = "it does not read these items";
 constexpr const char* kOutageWarning = "outage";
@@ -78,6 +80,9 @@ Outcome ValueJudge::decide(const ValueView& view) {
         notes_.push_back(
             {.text = fmt::format("Starting job \"{}\" with the new value...", change_.job)}
         );
+        if (!first_starts_.empty()) {
+            notes_.push_back({.text = "If it needs something that you set up next, pass -detach."});
+        }
     }
     const Duration noticed_within = kChangeNoticedWithin + change_.template_wait -
                                     std::max(change_.age.value_or(Duration{}), Duration{});
@@ -139,7 +144,9 @@ void ValueJudge::add_first_start(const Allocation& alloc, ValueProgress& progres
     // The node's own result may be from the time in which the allocation waited for the value.
     const Duration deadline = change_.groups.at(alloc.group).deadline;
     const bool is_late = elapsed_ + change_.age.value_or(Duration{}) >= deadline;
-    const bool has_crashed = !alloc.runs() && first_failure(alloc);
+    const auto crash = first_failure(alloc);
+    const bool has_crashed =
+        !alloc.runs() && crash && crash->task->restarts >= kFirstStartRestartsMax;
     if (has_failed || has_crashed || is_late) {
         progress.failure = has_failed || has_crashed
                                ? "an allocation failed"

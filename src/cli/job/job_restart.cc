@@ -169,6 +169,14 @@ public:
         }
         const Doc current = Doc(versions_)["Versions"].at(0);
         selected_ = describe_restarted_job(context_, current, plan_.groups, plan_.tasks);
+        if (selected_.runs_on_every_node) {
+            NL_TRY(const Value nodes, api_.find_if_allowed({"nodes"}));
+            for (const Doc node : Doc(nodes).list()) {
+                if (node["Status"].text() != "ready" || node["SchedulingEligibility"].text() != "eligible") {
+                    selected_.ineligible_nodes.insert(node["ID"].text());
+                }
+            }
+        }
         if (chosen.empty()) {
             if (const auto dead =
                     outcome::judge_dead_instances(selected_, observe_allocations(all));

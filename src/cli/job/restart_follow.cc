@@ -61,6 +61,19 @@ std::string first_check_problem(const Result<StringMap>& problems) {
     return problems->empty() ? "its checks have not run" : "";
 }
 
+/// The checks may concern a task that is not restarted, or the job may not count them as health.
+bool do_checks_judge_restart(Doc group, const std::set<std::string>& tasks) {
+    bool has_all_main_tasks = true;
+    bool has_service_task = false;
+    for (const Doc task : group["Tasks"].list()) {
+        const bool is_restarted = tasks.empty() || tasks.contains(task["Name"].text());
+        has_all_main_tasks &= is_restarted || !task["Lifecycle"].is_null();
+        has_service_task |= is_restarted && !task["Services"].list().empty();
+    }
+    return group["Update"]["HealthCheck"].text_or("checks") == "checks" &&
+           (has_all_main_tasks || has_service_task);
+}
+
 }  // namespace
 
 Result<std::set<std::string>> passing_checks(Api& api, Doc group, const std::string& alloc) {
@@ -157,6 +170,7 @@ outcome::RestartedJob describe_restarted_job(
                 group["Type"].text_or(type).ends_with("batch"),
                 observe_health_rule(group)
             };
+            out.groups[name].health.has_checks &= do_checks_judge_restart(group, tasks);
         }
     }
     return out;

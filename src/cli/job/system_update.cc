@@ -96,6 +96,10 @@ Result<int> check_system_update(
         context.error("No node has room for these groups: {}", fmt::join(full_groups, ", "));
     } else if (has_reached_none) {
         context.error("No node runs version {}.", version);
+        // Nothing was taken away from a job whose nodes have yet to join.
+        if (Doc(allocs).list().empty()) {
+            return 0;
+        }
     } else {
         return 0;
     }

@@ -67,3 +67,20 @@ def test_batches_take_turns_and_stopping_tasks_take_requests(agent, tmp_path, si
     for alloc in ids:
         agent.cli("alloc", "signal", "-s", "SIGKILL", alloc, check=alloc == ids[0])
     api.wait("the end", f"/v1/allocation/{ids[0]}", lambda one: one["ClientStatus"] == "complete", deadline=15)
+
+
+@pytest.mark.parametrize("health, flags", [("task_states", []), ("checks", ["-task", "side"])])
+def test_a_restart_does_not_wait_for_checks_that_do_not_concern_it(agent, health, flags):
+    tasks = [{"Name": name, "Driver": "raw_exec", "Config": {"command": "/bin/sleep", "args": ["600"]}, "Resources": {"CPU": 20, "MemoryMB": 32}}
+             for name in ("main", "side")]
+    service = {"Name": "deaf", "Provider": "nomad", "PortLabel": "http", "Checks": [{"Type": "tcp", "Interval": S, "Timeout": S}]}
+    group = {"Name": "g", "Update": {"HealthCheck": health}, "Networks": [{"DynamicPorts": [{"Label": "http"}]}], "Services": [service], "Tasks": tasks}
+    agent.api().put("/v1/jobs", {"Job": {"ID": health, "TaskGroups": [group]}})
+    agent.api().wait_allocs(health, lambda allocs: [task["State"] for task in allocs[0]["TaskStates"].values()] == ["running"] * 2)
+    assert "restarted successfully" in agent.cli("job", "restart", "-yes", *flags, health).stdout
+
+
+def test_a_system_job_can_be_updated_before_its_nodes_join(agent):
+    for version in "122":
+        job = f'job "early" {{\n type = "system"\n datacenters = ["empty"]\n task "t" {{\n run = "sleep {version}00"\n }}\n}}\n'
+        assert agent.cli("job", "run", "-", input=job, check=False).returncode == 0
