@@ -25,8 +25,13 @@ endfunction()
 
 # Files of a module are compiled in groups, which halves the time of a whole build; tools/unity_groups.py says how they are chosen.
 function(nl_unity target)
+  # One changed file compiles its whole group again. Without optimization, most of the time goes to templates that every group repeats.
+  set(lines_max 5000)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+    set(lines_max 15000)
+  endif()
   execute_process(
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/unity_groups.py ${ARGN} --separate ${NL_EDITED_FILES}
+    COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/unity_groups.py ${lines_max} ${ARGN} --separate ${NL_EDITED_FILES}
     OUTPUT_VARIABLE rows
     COMMAND_ERROR_IS_FATAL ANY)
   string(REGEX MATCHALL "[^\n]+" rows "${rows}")

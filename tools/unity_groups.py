@@ -8,7 +8,7 @@ file means. So nobody has to think of it while writing.
 A new file must not move all files behind it into other groups, which would compile the rest of its module again. So each folder is grouped by itself first,
 and then the groups that are small are joined. A group is named after its first file.
 
-usage: unity_groups.py FILE... --separate [FILE...]
+usage: unity_groups.py LINES_MAX FILE... --separate [FILE...]
 It prints one "FILE;GROUP" a line; the same input always gives the same groups. The files after --separate get groups of their own, which moves no other file.
 """
 
@@ -16,9 +16,6 @@ import re
 import sys
 from dataclasses import dataclass
 from pathlib import PurePath
-
-# One changed file compiles its whole group again: this keeps that under some twenty seconds.
-LINES_MAX = 5000
 
 TEMPLATE_ARGUMENTS = re.compile(r"<[^<>]*>")
 DEFINES = re.compile(r"([A-Za-z_]\w*)\s*(?:final\b[^({=\[;]*|:\s[^({=\[;]*)?(?:[({=\[;]|$)")
@@ -69,7 +66,7 @@ def read(path: str) -> Source:
     return Source(path, text.count("\n"), names, set(TYPE.findall(NO_CODE.sub("", text))) - names.keys())
 
 
-def joined(parts: list[Group], lines_max: int = LINES_MAX) -> list[Group]:
+def joined(parts: list[Group], lines_max: int) -> list[Group]:
     """Each part goes into the first group that has room for it."""
     groups: list[Group] = []
     for part in parts:
@@ -82,11 +79,11 @@ def joined(parts: list[Group], lines_max: int = LINES_MAX) -> list[Group]:
     return groups
 
 
-def main(files: list[str], separate: list[str]) -> None:
+def main(lines_max: int, files: list[str], separate: list[str]) -> None:
     folders: dict[PurePath, list[Group]] = {}
     for file in files:
         folders.setdefault(PurePath(file).parent, []).append([read(file)])
-    for group in joined([group for alone in folders.values() for group in joined(alone)]):
+    for group in joined([group for alone in folders.values() for group in joined(alone, lines_max)], lines_max):
         for source in group:
             kind, first = ("edited_", PurePath(source.path)) if source.path in separate else ("", PurePath(group[0].path))
             print(f"{source.path};{kind}{first.parent.name}_{first.stem}")
@@ -94,4 +91,4 @@ def main(files: list[str], separate: list[str]) -> None:
 
 if __name__ == "__main__":
     divider = sys.argv.index("--separate")
-    main(sys.argv[1:divider], sys.argv[divider + 1 :])
+    main(int(sys.argv[1]), sys.argv[2:divider], sys.argv[divider + 1 :])
