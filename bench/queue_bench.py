@@ -209,7 +209,7 @@ class Nomad(System):
   {f"node_max_allocs = {slots}" if mode == "max_allocs" else ""}
   options = {{
     "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean,consul,vault"
-    "driver.allowlist" = "raw_exec,exec"
+    "driver.allowlist" = "raw_exec,exec,user"
   }}
 }}
 plugin "raw_exec" {{\n config {{\n enabled = true\n }}\n}}

@@ -2,16 +2,18 @@
 """Measures `job submit`, and the same work with Slurm, GNU parallel and HyperQueue. Needs root, and for the peers Debian's slurmctld, slurmd,
 slurm-client and parallel, and the Python package hyperqueue.
 
-usage: submit_bench.py PROGRAM [--systems raw_exec,exec,slurm,parallel,hyperqueue] [--sizes 100,10000] [--rounds 20] [--upload MB] [--disk]
+usage: submit_bench.py PROGRAM [--systems here,raw_exec,exec,slurm,parallel,hyperqueue,xargs] [--sizes 100,10000] [--samples 5] [--disk]
 
 PROGRAM is the path of nomad-lite. `raw_exec` runs it without isolation, like the peers, and `exec` with its default driver. Each sample gets
-a new server and a new node with the same number of slots, in private namespaces and on tmpfs, and prints one JSON line. Every item is `true`.
+a new server and a new node with the same number of slots, in private namespaces and on tmpfs, and prints one JSON line. Every item is `true`,
+unless --busy is given. Each item of `here` reserves a core, so it has at most as many slots as there are cores.
 
 Fields:
   single_ms                 the median time of `job submit -wait true` or `srun true`
   items_per_second          the size of the array, divided by the time until the command that submitted it returns
   server_cpu_ms_per_item    the server's CPU time during that command
   cpu_ms_per_item           that of all processes, including the command and the items, but no kernel threads
+  server_kb_per_item        the growth of the server's resident memory during that command
   written_mb                what those processes wrote to files, with --disk
   bytes_per_record          what the server's memory has grown by for each further item, once the arrays are garbage-collected. The
                             allocator's slack counts too, so it is an upper bound that needs thousands of items. It includes the input.
@@ -32,7 +34,9 @@ from pathlib import Path
 from queue_bench import SLOT_MB, Json, Nomad, Slurm, now, require
 
 ADDRESS = "http://127.0.0.1:5000"
-SYSTEMS = ("raw_exec", "exec", "slurm", "parallel", "hyperqueue")
+SYSTEMS = ("here", "raw_exec", "exec", "slurm", "parallel", "hyperqueue", "xargs")
+# It ends once it has used 0.1 s of CPU time.
+BUSY = ["perl", "-MTime::HiRes=clock", "-e", "1 while clock() < 0.1"]
 # jemalloc returns unused pages at once, so that resident memory shows what is in use.
 EAGER_ALLOCATOR = "dirty_decay_ms:0,muzzy_decay_ms:0"
 HYPERQUEUE = """
@@ -42,7 +46,7 @@ from hyperqueue.cluster import WorkerConfig
 with LocalCluster(worker_config=WorkerConfig(cores=int(sys.argv[1]))) as cluster:
     job, client = Job(), cluster.client()
     for number in range(int(sys.argv[2])):
-        job.program(["/bin/true", str(number)])
+        job.program([*sys.argv[3:], str(number)])
     client.wait_for_jobs([client.submit(job)])
 """
 
@@ -100,10 +104,15 @@ def measure(options: argparse.Namespace, folder: Path, name: str, size: int) -> 
     for number in range(size):
         (inputs / str(number)).write_bytes(os.urandom(int(options.upload * 1e6 / size)))
     os.chdir(inputs)
+    os.environ["BALLAST"] = os.urandom(options.environment * 500).hex()
+    item = BUSY if options.busy else ["/bin/true"]
+    line = shlex.join(BUSY) if options.busy else "true"
+    if name == "xargs":
+        return array_cost(size, "sh", "-c", f"ls | xargs -n 1 -P {options.slots} {shlex.join(item)}")
     if name == "parallel":
-        return array_cost(size, "parallel", "--jobs", str(options.slots), "true", ":::", *os.listdir())
+        return array_cost(size, "parallel", "--jobs", str(options.slots), line, ":::", *os.listdir())
     if name == "hyperqueue":
-        return array_cost(size, sys.executable, "-c", HYPERQUEUE, str(options.slots), str(size))
+        return array_cost(size, sys.executable, "-c", HYPERQUEUE, str(options.slots), str(size), *item)
 
     # Both systems begin with a job that waits for this file.
     (folder / "go").touch()
@@ -112,24 +121,27 @@ def measure(options: argparse.Namespace, folder: Path, name: str, size: int) -> 
         system = Slurm("/usr/sbin/slurmctld", folder, "dispatch", options.slots)
         single = ["srun", "true"]
         # `sbatch --wait` would add the seconds between its polls.
-        array = ["sh", "-ec", f"sbatch --output=/dev/null --array=0-{size - 1} --wrap true; while squeue -h | grep -q .; do sleep 0.2; done"]
+        array = ["sh", "-ec", f"sbatch --output=/dev/null --array=0-{size - 1} --wrap {shlex.quote(line)}; while squeue -h | grep -q .; do sleep 0.2; done"]
     else:
         if options.memory:
             os.environ["MALLOC_CONF"] = EAGER_ALLOCATOR
         system = Nomad(options.program, folder, "dispatch", options.slots)
-        submit = [options.program, "job", "submit", "-address", ADDRESS, "-wait", "-driver", name, "-memory", str(SLOT_MB), "-disk", "110"]
+        mode = ["-here"] if name == "here" else ["-driver", name, "-disk", "110"]
+        submit = [options.program, "job", "submit", "-address", ADDRESS, "-wait", *mode, "-memory", str(SLOT_MB)]
         single = [*submit, "true"]
         # Before that flag existed, memory alone limited the items.
         has_limit = "-max-parallel" in subprocess.getoutput(shlex.join([options.program, "job", "submit", "-help"]))
-        array = [*submit, *["-max-parallel", str(options.slots)] * has_limit, *["-upload", "."] * bool(options.upload), "-each", "*", "true"]
+        array = [*submit, *["-max-parallel", str(options.slots)] * has_limit, *["-upload", "."] * bool(options.upload), "-each", "*"]
+        array += [*item, "{}"] if name == "here" else [line]
         if options.memory:
             return {"bytes_per_record": bytes_per_record(system, array, size)}
     timed(*single)
     system.server.rest()
     result = {"single_ms": round(1000 * statistics.median(timed(*single) for _ in range(options.rounds)), 1)}
-    cpu = system.server.cpu()
+    cpu, memory = system.server.cpu(), system.server.memory_kb()
     result |= array_cost(size, *array)
     result["server_cpu_ms_per_item"] = round(1000 * (system.server.cpu() - cpu) / size, 2)
+    result["server_kb_per_item"] = round((system.server.memory_kb() - memory) / size, 1)
     return result
 
 
@@ -139,6 +151,9 @@ def main() -> int:
     parser.add_argument("--systems", default=",".join(SYSTEMS))
     parser.add_argument("--sizes", default="100,10000")
     parser.add_argument("--rounds", type=int, default=20)
+    parser.add_argument("--samples", type=int, default=1, help="how often the systems take turns")
+    parser.add_argument("--busy", action="store_true", help="each item computes for 0.1 s")
+    parser.add_argument("--environment", type=int, default=0, metavar="KB", help="add a variable of this size")
     parser.add_argument("--slots", type=int, default=8)
     parser.add_argument("--upload", type=float, default=0, metavar="MB", help="upload the inputs, which are random and have this size together")
     parser.add_argument("--disk", action="store_true", help="use the temporary directory instead of tmpfs")
@@ -162,7 +177,8 @@ def main() -> int:
         parser.error(f"unknown systems: {', '.join(sorted(unknown))}")
     private = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", sys.executable, *sys.argv]
     with tempfile.TemporaryDirectory(prefix="submit-bench-") as folder:
-        return max(subprocess.run([*private, "--inside", folder, name, size], check=False).returncode for name in systems for size in options.sizes.split(","))
+        return max(subprocess.run([*private, "--inside", folder, name, size], check=False).returncode
+                   for _ in range(options.samples) for name in systems for size in options.sizes.split(","))
 
 
 if __name__ == "__main__":
