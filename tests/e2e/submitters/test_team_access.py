@@ -41,7 +41,7 @@ def walk(lab, user, token="", methods=("GET", "PUT", "DELETE")):
     """Requests every route with each of the job's identifiers, and returns the responses that have the secret."""
     evaluation, (node, node_secret) = lab.allocations("one", lab.job)[0]["EvalID"], lab.node_identity()
     values = (lab.job, lab.alloc, evaluation, node, "user.one", "default", f"nomad/private/environments/{lab.job}")
-    query = f"task=run&type=stdout&plain=true&path=alloc/logs/run.stdout.0&job={lab.job}&meta=true&all=true&index=1&wait=1ms"
+    query = f"task=run&type=stdout&plain=true&path=alloc/logs/run.stdout.0&job={lab.job}&meta=true&all=true&index=1&wait=1ms&log_level=trace"
     routes = lab.get("/v1/openapi.json")["paths"]
     requests = {(method, f"{re.sub(r'{[^}]*}', value, path)}?namespace={ns}&{query}")
                 for path, operations in routes.items() for method in methods if method.lower() in operations
