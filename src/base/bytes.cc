@@ -92,20 +92,26 @@ Result<Bytes> decode64(std::string_view text, std::string_view alphabet, bool pa
     if (text.size() % 4 == 1) {
         return fail(ErrorCode::InvalidArgument, "illegal base64 data: a lone character at the end");
     }
-    Bytes out;
-    out.reserve(text.size() * 3 / 4);
+    constexpr std::uint8_t kNoDigit = 0xff;
+    std::array<std::uint8_t, 256> digits{};
+    digits.fill(kNoDigit);
+    for (std::size_t digit = 0; digit < alphabet.size(); ++digit) {
+        digits[static_cast<std::uint8_t>(alphabet[digit])] = static_cast<std::uint8_t>(digit);
+    }
+    Bytes out(text.size() * 3 / 4, '\0');
+    auto next = out.begin();
     std::uint32_t word = 0;
     int bits = 0;
     for (std::size_t i = 0; i < text.size(); ++i) {
-        const std::size_t digit = alphabet.find(text[i]);
-        if (digit == std::string_view::npos) {
+        const std::uint8_t digit = digits[static_cast<std::uint8_t>(text[i])];
+        if (digit == kNoDigit) {
             return fail(ErrorCode::InvalidArgument, "illegal base64 data at input byte {}", i);
         }
         word = word << 6 | static_cast<std::uint32_t>(digit);
         bits += 6;
         if (bits >= 8) {
             bits -= 8;
-            out.push_back(static_cast<char>(word >> bits & 0xff));
+            *next++ = static_cast<char>(word >> bits & 0xff);
         }
     }
     return out;

@@ -72,7 +72,7 @@ void CorePool::settle(const std::string& name) {
 void CorePool::remove(const std::string& name) {
     const std::scoped_lock lock(mutex_);
     if (reserved_.erase(name) > 0) {
-        save();
+        // The file may keep it, because loading skips what has no cgroup.
         write_all_shared();
     }
 }
@@ -129,8 +129,11 @@ void CorePool::save() const {
     for (const auto& [name, cores] : reserved_) {
         text += name + " " + list_of(cores) + "\n";
     }
-    if (const auto saved = io::write_file_atomic(file_, text); !saved) {
-        io::log_warn("drivers", "{}", saved.error().message);
+    // Reservations end with their cgroups at a reboot, so the file need not reach the disk.
+    const std::string next = file_ + ".new";
+    if (!(std::ofstream(next) << text << std::flush) ||
+        ::rename(next.c_str(), file_.c_str()) != 0) {
+        io::log_warn("drivers", "cannot write {}", file_);
     }
 }
 

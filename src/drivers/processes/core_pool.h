@@ -17,7 +17,7 @@ namespace nl::drivers {
 
 class CorePool {
 public:
-    /// Loads reservations from `file`, which is rewritten whenever they change.
+    /// Loads reservations from `file`, which is rewritten whenever one is added.
     CorePool(const CgroupRoot& root, std::string file);
 
     /// Registers an instance (instance_name) and any reserved cores before it starts. Returns its

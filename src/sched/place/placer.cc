@@ -8,6 +8,7 @@
 #include "sched/place/placer_pass.h"
 #include "sched/reconcile/update_kind.h"
 #include "sched/turn.h"
+#include "state/queries/job_allocs.h"
 
 #include <fmt/format.h>
 
@@ -275,8 +276,8 @@ void Placer::take_back(const ExistingAlloc& alloc) {
 NodeUse Placer::make_use(std::uint32_t position, std::span<const Uuid> without) const {
     const model::Node& node = candidates_.node(position);
     NodeUse use(node);
-    for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
-        if (alloc.holds_resources() && alloc.own_resources() != nullptr &&
+    for (const state::AllocView alloc : state::resource_holders(snapshot_, node.id)) {
+        if (alloc.own_resources() != nullptr &&
             !released_.contains(alloc.id()) &&
             std::ranges::find(without, alloc.id()) == without.end()) {
             use.add(*alloc.own_resources());

@@ -8,6 +8,7 @@
 #include "server/evals/stale_placements.h"
 #include "server/regions/region_failover.h"
 #include "state/containers/keys.h"
+#include "state/queries/job_allocs.h"
 
 #include <algorithm>
 #include <iterator>
@@ -335,8 +336,8 @@ struct PlanApplier::NodeCheck {
     sched::NodeUse& names() {
         if (!known) {
             known.emplace(*state.node_at(slot));
-            for (const state::AllocView alloc : state.allocs_of_node(node_id)) {
-                if (alloc.holds_resources() && alloc.own_resources() != nullptr &&
+            for (const state::AllocView alloc : state::resource_holders(state, node_id)) {
+                if (alloc.own_resources() != nullptr &&
                     !stopped.contains(alloc.id())) {
                     known->add(*alloc.own_resources());
                 }

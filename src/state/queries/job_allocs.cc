@@ -51,4 +51,20 @@ void visit_allocs_of_job(
     }
 }
 
+std::vector<AllocView> resource_holders(const Snapshot& state, const Uuid& node) {
+    const Slot slot = state.node_slot(node);
+    NL_ASSERT(slot != kNoSlot);
+    const std::int32_t count = state.columns().chunk_of(slot).live_allocs[Columns::place_of(slot)];
+    std::vector<AllocView> out;
+    for (const AllocView alloc : state.allocs_of_node(node)) {
+        if (std::ssize(out) == count) {
+            break;
+        }
+        if (alloc.holds_resources()) {
+            out.push_back(alloc);
+        }
+    }
+    return out;
+}
+
 }  // namespace nl::state

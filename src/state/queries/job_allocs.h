@@ -1,9 +1,10 @@
 #pragma once
-// Fast iteration over a job's allocations, for jobs that have thousands.
+// Fast iteration over the allocations of a job or a node that has thousands.
 
 #include "state/snapshot.h"
 
 #include <functional>
+#include <vector>
 
 namespace nl::state {
 
@@ -12,5 +13,9 @@ namespace nl::state {
 void visit_allocs_of_job(
     const Snapshot& state, Text ns, Text job_id, const std::function<void(const AllocView&)>& visit
 );
+
+/// Returns the allocations that hold resources on a registered node, in ID order. It stops at the
+/// last one, because a node may have thousands of finished items.
+std::vector<AllocView> resource_holders(const Snapshot& state, const Uuid& node);
 
 }  // namespace nl::state
