@@ -106,12 +106,14 @@ check_memory_limits() {
 
 as_member() { setpriv --reuid one --regid one --init-groups --reset-env env -C /mnt/one "$@"; }
 here() { exits_with "$1" bash -c "$(declare -f as_member)"'; as_member nomad-lite job submit -here -wait "$@"' - "${@:2}"; }
+is_idle() { api /v1/allocations | jq -e 'all(.ClientStatus != "running")'; }
 has_no_process() { ! pgrep -u one; }
 
 check_team() {
   step "A team, in a directory on NFS with root_squash"
   # The machine has only one core.
   nomad-lite job stop shop process
+  wait_for is_idle
   groupadd lab
   useradd -G lab one
   install -d -o one -m 700 /srv/share/one
