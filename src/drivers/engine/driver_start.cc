@@ -98,9 +98,11 @@ Result<std::string> EngineDriver::acquire_image(
         if (acquired && must_pull) {
             grants_.grant(*acquired, user);
         }
-        // The registry could only have sent the same image again.
+        // The registry could only have sent the same image again. But without a grant, an earlier
+        // release may have pulled it with another job's login, which a token service would check.
         uses_local = !acquired && !local.empty() && !grants_.is_restricted(local) &&
-                     !is_refused_login(acquired.error());
+                     !is_refused_login(acquired.error()) &&
+                     !acquired.error().message.contains("authoriz");
     }
     if (uses_local) {
         plan.image = local;

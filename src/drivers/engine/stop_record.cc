@@ -68,13 +68,16 @@ Result<void> StopRecord::follow(
     if (stream->relay || !state || !flag_at(*state, {"State", "Running"})) {
         return {};
     }
+    const std::string pid = std::to_string(int_at(*state, {"State", "Pid"}));
+    const bool is_visible =
+        io::read_file("/proc/" + pid + "/cgroup").value_or("").contains(container);
     // A program cannot be started while another thread writes it.
     static std::mutex mutex;
     const std::scoped_lock lock(mutex);
     NL_TRY(const std::string shim, install_shim(std::filesystem::path(directory_).parent_path()));
     const auto child = io::spawn_process(
         shim,
-        {"nomad-lite-shim", "stops", std::to_string(signal)},
+        {"nomad-lite-shim", "stops", std::to_string(signal), is_visible ? pid : "0"},
         {.environment = std::vector<std::string>(),
          .directory = "/",
          .input = events.get(),

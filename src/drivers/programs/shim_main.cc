@@ -186,8 +186,8 @@ int main(int argc, char** argv) {
     if (argc == 3 && std::strcmp(argv[1], "log") == 0) {
         return write_logs(argv[2]);
     }
-    if (argc == 3 && std::strcmp(argv[1], "stops") == 0) {
-        return record_stop_signals(argv[2]);
+    if (argc == 4 && std::strcmp(argv[1], "stops") == 0) {
+        return record_stop_signals(argv[2], argv[3]);
     }
     if (argc > 2 && std::strcmp(argv[1], "launch") == 0) {
         end_as(nl::launcher::launch(argv + 2, oom_kills));

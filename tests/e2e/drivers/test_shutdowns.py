@@ -80,6 +80,15 @@ def test_only_the_engines_stop_signal_interrupts_a_batch_container(docker):
     assert len(allocs(agent, interrupted)) == 1
 
 
+@needs_docker
+def test_a_container_that_finishes_without_noticing_the_stop_signal_succeeds(docker):
+    engine, agent = docker
+    job = submit(agent, "-image", IMAGE, "echo up; exec sleep 15").stdout.strip()
+    until("the start", lambda: printed(agent, job, "up"))
+    engine.call("POST", container_of(engine, agent, job) + "/stop?t=60")
+    assert submit(agent, "-attach", job).returncode == 0
+
+
 def test_a_shutdown_sends_kill_signals_and_starts_spares_but_a_restart_does_neither(tmp_path, monkeypatch):
     state = tmp_path / "state"
     state.write_text("running\n")
