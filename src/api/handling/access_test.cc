@@ -114,7 +114,8 @@ TEST(Access, EveryRouteWithNoTokenAWrongAnExpiredTooLittleAndEnough) {
             continue;
         }
         for (const std::string& alternative : parts_of(route.rule, '|')) {
-            if (alternative.starts_with("own-")) {
+            // No policy grants these.
+            if (alternative.starts_with("own-") || alternative == "owner" || alternative == "management") {
                 continue;
             }
             const std::vector<std::string> terms = parts_of(alternative, '&');

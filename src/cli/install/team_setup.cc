@@ -89,12 +89,14 @@ Result<bool> configure_team(const Context& context, const install::Machine& mach
 
 Result<void> wait_for_team(const Context& context, const AgentRestart& restart) {
     for (Wait wait(context.env(), nullptr, {.timeout = kFailoverTimeout}); wait.next_round();) {
-        if (Doc(restart.own_node())["Attributes"][model::kTeamGroupAttribute].text() == context.text("users")) {
+        if (Doc(restart.own_node())["Attributes"][model::kTeamGroupAttribute].text() ==
+            context.text("users")) {
             return {};
         }
     }
     return failure(
-        "the node has not reported its team within {}: check that it reaches the servers, and allows the driver \"user\"",
+        "the node has not reported its team within {}: check that it reaches the servers, and "
+        "allows the driver \"user\"",
         to_string(kFailoverTimeout)
     );
 }

@@ -109,7 +109,8 @@ private:
     /// Work that is not replaced waits for its node, however long that takes.
     Result<Value> next_counts() {
         constexpr Duration kNodeCheckInterval = seconds(5);
-        const bool waits_for_node = !group_["Disconnect"]["Replace"].is_null() && !group_["Disconnect"]["Replace"].flag();
+        const bool waits_for_node =
+            !group_["Disconnect"]["Replace"].is_null() && !group_["Disconnect"]["Replace"].flag();
         if (waits_for_node && context_.env().now() >= nodes_checked_ + kNodeCheckInterval) {
             nodes_checked_ = context_.env().now();
             report_unreachable_nodes();
@@ -119,7 +120,8 @@ private:
 
     void report_unreachable_nodes() {
         const Value summary = api_.get_for_display({"job", id_, "summary"});
-        const std::int64_t count = Doc(summary)["Summary"][group_["Name"].text()]["Unknown"].integer();
+        const std::int64_t count =
+            Doc(summary)["Summary"][group_["Name"].text()]["Unknown"].integer();
         if (std::exchange(unreachable_, count) >= count) {
             return;
         }
@@ -127,8 +129,11 @@ private:
         for (const Doc alloc : Doc(allocs).list()) {
             if (alloc["ClientStatus"].text() == "unknown") {
                 note(fmt::format(
-                    "Waiting for node {}, which is unreachable but may still run the command. To run it again: {} alloc stop {}",
-                    alloc["NodeName"].text(), context_.program(), alloc["ID"].text()
+                    "Waiting for node {}, which is unreachable but may still run the command. To "
+                    "run it again: {} alloc stop {}",
+                    alloc["NodeName"].text(),
+                    context_.program(),
+                    alloc["ID"].text()
                 ));
             }
         }

@@ -74,9 +74,11 @@ def test_a_restart_does_not_wait_for_checks_that_do_not_concern_it(agent, health
     tasks = [{"Name": name, "Driver": "raw_exec", "Config": {"command": "/bin/sleep", "args": ["600"]}, "Resources": {"CPU": 20, "MemoryMB": 32}}
              for name in ("main", "side")]
     service = {"Name": "deaf", "Provider": "nomad", "PortLabel": "http", "Checks": [{"Type": "tcp", "Interval": S, "Timeout": S}]}
-    group = {"Name": "g", "Update": {"HealthCheck": health}, "Networks": [{"DynamicPorts": [{"Label": "http"}]}], "Services": [service], "Tasks": tasks}
+    group = {"Name": "g", "Update": {"HealthCheck": health, "MinHealthyTime": 200 * S},
+             "Networks": [{"DynamicPorts": [{"Label": "http"}]}], "Services": [service], "Tasks": tasks}
     agent.api().put("/v1/jobs", {"Job": {"ID": health, "TaskGroups": [group]}})
     agent.api().wait_allocs(health, lambda allocs: [task["State"] for task in allocs[0]["TaskStates"].values()] == ["running"] * 2)
+    agent.api().put("/v1/deployment/fail/" + agent.api().get(f"/v1/job/{health}/deployment")["ID"])
     assert "restarted successfully" in agent.cli("job", "restart", "-yes", *flags, health).stdout
 
 
