@@ -35,7 +35,7 @@ def test_a_sweep_equals_that_of_gnu_parallel(agent, tmp_path, seed, form):
     """Some items fail at first. The script is then corrected, and only those run again."""
     draw = random.Random(f"{seed}/{form}")
     names = [name for name in ODD_NAMES if "\n" not in name] + ["{.}", "{/}", ".hidden", "a;b", "x|y", "`id`", "~"]
-    inputs = [draw.choice(["data/", "data/v1.2/", "data/a b/"]) + name + draw.choice(["", ".csv", ".tar.gz"]) for name in draw.sample(names, 10)]
+    inputs = [draw.choice(["data/", "data/v1.2/", "data/c d/"]) + name + draw.choice(["", ".csv", ".tar.gz"]) for name in draw.sample(names, 10)]
     files = {name: "".join(f"{draw.randrange(10**9)}\n" for _ in range(draw.choice((1, 3000)))) for name in inputs}
     step = f"""mkdir -p "out/$(dirname "$1")"; {{ printf '<%s>' "$@"; cat "$1" | {" | ".join(draw.sample(FILTERS, 2))}; }} >> "out/$1"; true\n"""
     ours, theirs = tmp_path / "ours", tmp_path / "theirs"
