@@ -60,10 +60,6 @@ struct ServiceSettings {
     bool has_replicas{};
     /// True if it asks for a GPU only with `runtime: nvidia`.
     bool prefers_gpu{};
-    /// Docker calls it unhealthy once its check has failed `retries` times after `start_period`,
-    /// which is zero unless the file sets it.
-    Duration start_period{};
-    std::int64_t retries{};
 };
 
 struct Import {

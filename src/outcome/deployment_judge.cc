@@ -20,7 +20,6 @@ constexpr Duration kSlowStartPeriod = seconds(60);
 /// How long a step may take to start, or to use up its restarts, once the services are healthy.
 constexpr Duration kLastStepsAwaitedFor = minutes(5);
 constexpr Duration kOutageNamedAfter = seconds(5);
-constexpr Duration kEarliestRevert = seconds(45);
 constexpr Duration kRecoversWithin = minutes(1);
 constexpr Duration kStaysUpFor = seconds(7);
 
@@ -54,17 +53,6 @@ const Allocation* last_healthy(const DeploymentView& view, const std::string& gr
         }
     }
     return out;
-}
-
-/// Returns how long the allocation took to pass its checks, or more. Zero if that is not known.
-Duration start_time_of(const Allocation& alloc, const HealthRule& rule) {
-    WallTime started = alloc.created_at;
-    for (const Task& task : alloc.tasks) {
-        started = task.started_at <= alloc.judged_at ? std::max(started, task.started_at) : started;
-    }
-    // An update in place judges an allocation again, long after its start.
-    const Duration time = alloc.judged_at - started;
-    return time > rule.deadline ? Duration{} : time - rule.min_healthy_time;
 }
 
 /// Returns a service that has exited with an error and waits for its restart, or "".
@@ -214,17 +202,7 @@ DeploymentJudge::Problem DeploymentJudge::problem_of(
         return std::nullopt;
     }
     if (const auto check = view.failing_check(alloc)) {
-        if (has_overrun_start(view, alloc, *check)) {
-            show_logs(alloc);
-            return DeploymentOutcome{
-                failed(fmt::format(
-                    "{} is down, and still fails its healthcheck. If it needs longer to start, "
-                    "raise start_period, or deploy it again",
-                    alloc.group
-                )),
-                Cause::Application
-            };
-        }
+        failing_.insert(alloc.id);
         return problem_of_check(alloc, *check, is_lost);
     }
     failing_.erase(alloc.id);
@@ -239,6 +217,8 @@ DeploymentJudge::Problem DeploymentJudge::problem_of(
     return std::nullopt;
 }
 
+/// Only the user can tell a hung start from a slow one, such as a migration in an entrypoint, which
+/// a revert would interrupt. So an outage is named, and does not shorten the deadline.
 void DeploymentJudge::note_outages(const DeploymentView& view) {
     for (const auto& entry : view.health) {
         const std::string& group = entry.first;
@@ -263,48 +243,6 @@ void DeploymentJudge::note_outages(const DeploymentView& view) {
             ));
         }
     }
-}
-
-/// Records the failure, and returns true if the version is to be reverted before its deadline.
-bool DeploymentJudge::has_overrun_start(
-    const DeploymentView& view, const Allocation& alloc, const FailingCheck& check
-) {
-    std::set<WallTime>& failures = failing_[alloc.id];
-    const EarlyRevert& rule = version_.early_revert;
-    const Allocation* previous = last_healthy(view, alloc.group);
-    if (!rule.groups.contains(alloc.group) || previous == nullptr ||
-        !view.health.contains(alloc.group)) {
-        return false;
-    }
-    const StartAllowance& allowance = rule.groups.at(alloc.group);
-    const auto task = std::ranges::find(alloc.tasks, allowance.task, &Task::name);
-    if (task == alloc.tasks.end() || alloc.created_at < view.submitted_at) {
-        return false;
-    }
-    if (check.healthcheck_failed_at.is_zero() ||
-        check.healthcheck_failed_at - task->started_at < allowance.period) {
-        failures.clear();
-    } else {
-        failures.insert(check.healthcheck_failed_at);
-    }
-    const Duration least =
-        std::max(kEarliestRevert, start_time_of(*previous, view.health.at(alloc.group)) * 2);
-    const bool has_had_time = has_lasted(
-        fmt::format("start {} {}", alloc.id, task->restarts),
-        task->state == Task::State::Running,
-        least
-    );
-    const bool has_migrated = std::ranges::any_of(view.allocs, [&](const Allocation& one) {
-        return std::ranges::any_of(one.tasks, [&](const Task& step) {
-            return rule.migrations.contains(step.name) && !step.started_at.is_zero();
-        });
-    });
-    const auto serves = [&](const Allocation& one) {
-        return one.group == alloc.group && one.runs() && one.is_healthy == true;
-    };
-    const bool is_down =
-        std::ranges::none_of(view.earlier, serves) && std::ranges::none_of(view.allocs, serves);
-    return is_down && has_had_time && !has_migrated && std::ssize(failures) >= allowance.retries;
 }
 
 /// Describes exits that a restart will not fix, and reports tasks that wait for a template.

@@ -19,8 +19,6 @@ struct FailingCheck {
     std::string port_mismatch{};
     /// What to change for a status from 300 to 499.
     std::string advice{};
-    /// When the `healthcheck` of a Compose service last ran, if it is failing; otherwise zero.
-    WallTime healthcheck_failed_at{};
 };
 
 struct DeploymentView {
@@ -68,26 +66,11 @@ struct DeploymentOutcome : Outcome {
     Cause cause{};
 };
 
-/// Docker calls a container unhealthy once its check has failed `retries` times after `period`.
-struct StartAllowance {
-    std::string task{};
-    Duration period{};
-    std::int64_t retries{};
-};
-
-struct EarlyRevert {
-    /// The groups that stop first only for lack of room, and have an explicit `start_period`.
-    Map<StartAllowance> groups{};
-    /// Once one of these tasks has started, the old version may not work with the data any more.
-    std::set<std::string> migrations{};
-};
-
 struct JudgedVersion {
     std::string job{};
     std::int64_t version{};
     /// The job file's name.
     std::string file{};
-    EarlyRevert early_revert{};
 };
 
 /// In both judges, `elapsed` is the time since the first call.
@@ -112,9 +95,6 @@ private:
     Problem problem_of_exits(const Allocation& alloc, bool is_lost);
     Problem problem_of_check(const Allocation& alloc, const FailingCheck& check, bool is_lost);
     void note_outages(const DeploymentView& view);
-    bool has_overrun_start(
-        const DeploymentView& view, const Allocation& alloc, const FailingCheck& check
-    );
     bool has_lasted(const std::string& what, bool holds, Duration time);
     bool note_once(const std::string& line);
     void show_log(const Allocation& alloc, const Task& task);
@@ -124,9 +104,8 @@ private:
     Duration elapsed_;
     Map<Duration> since_;
     std::set<std::string> noted_;
-    /// The allocations whose checks failed when they were last read, and the consecutive failures
-    /// of their `healthcheck` after its start period.
-    Map<std::set<WallTime>> failing_;
+    /// The allocations whose checks failed when they were last read.
+    std::set<std::string> failing_;
     std::vector<Note> notes_;
 };
 

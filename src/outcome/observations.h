@@ -90,11 +90,10 @@ struct Allocation {
     std::int64_t create_index{};
     std::int64_t modify_index{};
     WallTime created_at{};
-    /// What a deployment has found, and when.
+    /// What a deployment has found.
     bool has_deployment_status{};
     bool is_canary{};
     std::optional<bool> is_healthy{};
-    WallTime judged_at{};
     Rollout rollout{};
     Replacement replacement{};
     std::vector<Task> tasks{};

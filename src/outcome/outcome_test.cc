@@ -73,7 +73,6 @@ Allocation allocation_of(const ScenarioLine& line) {
         .has_deployment_status = line.has("healthy"),
         .is_canary = line.has("canary"),
         .is_healthy = answer_at(line, "healthy"),
-        .judged_at = time_at(number_at(line, "judged")),
         .rollout =
             {line.has("waits"), line.has("turn"), line.has("taken"), answer_at(line, "works")}
     };
@@ -200,8 +199,6 @@ struct DeploymentScenario : Observer {
         out.health["web"] = {};
         out.failing_check = [check = line_of("check")](const Allocation&) {
             FailingCheck failing{"web", number_at(check, "code"), "refused", check.text("port")};
-            failing.healthcheck_failed_at =
-                check.has("probed") ? time_at(number_at(check, "probed")) : WallTime{};
             return check.has("code") ? std::optional(failing) : std::nullopt;
         };
         return out;
@@ -209,11 +206,7 @@ struct DeploymentScenario : Observer {
 
     std::string run() {
         if (!judge) {
-            EarlyRevert revert{.migrations = {"migrate"}};
-            if (const ScenarioLine line = line_of("deployment"); line.has("start-period")) {
-                revert.groups["web"] = {"web", seconds(number_at(line, "start-period")), 2};
-            }
-            judge.emplace(JudgedVersion{"shop", 1, "shop.nomad.hcl", revert});
+            judge.emplace(JudgedVersion{"shop", 1, "shop.nomad.hcl"});
         }
         if (lines.contains("recovery")) {
             return show(recovery.judge(allocs, elapsed));

@@ -84,8 +84,6 @@ struct PlannedVersion {
     Value job{};
     release::Plan plan{};
     std::vector<std::string> warnings{};
-    /// The groups that have canaries in the job file, but stop first.
-    std::set<std::string> crowded{};
 };
 
 /// Checks the job's identity, gathers its inputs, plans the version and applies the plan. Only the
@@ -343,10 +341,6 @@ private:
         NL_TRY(const release::ValuePlan values, plan_import(job, stored.value_or(StringMap())));
         NL_TRY(std::vector<std::string> warnings, add_to_services(job, values.before));
         NL_TRY(release::Plan plan, plan_project(job, values));
-        std::set<std::string> crowded = plan.adjustments.stops_first;
-        for (const std::string& group : read_adjustments(job).stops_first) {
-            crowded.erase(group);
-        }
         job = with_adjustments(std::move(job), plan.adjustments);
         const release::LossFacts losses{
             .is_compose = project() != nullptr && source_.generated() != nullptr,
@@ -360,9 +354,7 @@ private:
                 }
         };
         std::ranges::move(release::name_losses(losses), std::back_inserter(warnings));
-        return PlannedVersion{
-            std::move(job), std::move(plan), std::move(warnings), std::move(crowded)
-        };
+        return PlannedVersion{std::move(job), std::move(plan), std::move(warnings)};
     }
 
     /// Returns nothing for other jobs than Compose projects, whose variable `deploy` does not
@@ -447,7 +439,7 @@ private:
         NL_TRY_VOID(store_secrets_if_allowed(version.job));
         mark_changed_values(version.job, values_, before_);
         NL_TRY_VOID(prepare(version.job));
-        NL_TRY_VOID(submitter.submit(std::move(version.job), inputs.images, version.crowded));
+        NL_TRY_VOID(submitter.submit(std::move(version.job), inputs.images));
         if (version.plan.is_new_version && !before_.is_null()) {
             warn_of_moved_ports(version.plan.adjustments.preferred_nodes);
         }

@@ -47,7 +47,7 @@ public:
           file_(file),
           deployed_(deployed),
           begun_(now()),
-          judge_({deployed.job, deployed.version, file.name, deployed.early_revert}) {}
+          judge_({deployed.job, deployed.version, file.name}) {}
 
     Result<void> follow() {
         Wait wait(context_.env(), &api_, {.subject = "the deployment"});
@@ -347,19 +347,12 @@ private:
         }
         const Doc check(failing->second);
         const std::int64_t code = check["StatusCode"].integer();
-        // The check that `deploy` adds for the published port belongs to the group.
-        const auto own = std::ranges::find_if(all, [](const auto& entry) {
-            return Doc(entry.second)["Status"].text() == "failure" &&
-                   !Doc(entry.second)["Task"].text().empty();
-        });
         return outcome::FailingCheck{
             .service = check["Service"].text(),
             .status_code = code,
             .output = last_lines(check["Output"].text(), 1),
             .port_mismatch = code == 0 ? wrong_port(alloc, check["Service"].text()) : "",
-            .advice = advice_for_status(code, check),
-            .healthcheck_failed_at =
-                WallTime{own == all.end() ? 0 : seconds(Doc(own->second)["Timestamp"].integer()).ns}
+            .advice = advice_for_status(code, check)
         };
     }
 

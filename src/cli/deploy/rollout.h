@@ -4,7 +4,6 @@
 
 #include "cli/context.h"
 #include "cli/deploy/deploy_output.h"
-#include "outcome/deployment_judge.h"
 
 #include <optional>
 #include <string>
@@ -16,7 +15,6 @@ struct DeployedVersion {
     std::int64_t version{};
     /// The evaluation ID; empty if none was created.
     std::string evaluation;
-    outcome::EarlyRevert early_revert{};
 };
 
 /// A running job version and its number of instances.

@@ -1,15 +1,12 @@
 #include "cli/deploy/version_submitter.h"
 
 #include "cli/deploy/address.h"
-#include "cli/deploy/job_adjustments.h"
 #include "cli/follow/observe.h"
 #include "cli/job/job_changed.h"
 #include "cli/requests/wait.h"
-#include "detect/application.h"
 #include "outcome/deployment_judge.h"
 
 #include <algorithm>
-#include <set>
 
 namespace nl::cli {
 
@@ -29,45 +26,6 @@ Result<void> wait_for_crashed_services(const Context& context, Api& api, const s
     return result.has_failed() ? failure("{}", result.reason) : Result<void>();
 }
 
-outcome::EarlyRevert early_revert_of(
-    Doc job, const compose::Import* project, const std::set<std::string>& crowded
-) {
-    if (project == nullptr || !job["Meta"][detect::kReleaseMeta].text().empty()) {
-        return {};
-    }
-    outcome::EarlyRevert out{.migrations = project->finite_services};
-    for (const Doc group : job["TaskGroups"].list()) {
-        for (const Doc task : group["Tasks"].list()) {
-            const auto service = project->settings.find(task["Name"].text());
-            if (crowded.contains(group["Name"].text()) && service != project->settings.end() &&
-                service->second.start_period > Duration{}) {
-                out.groups[group["Name"].text()] = {
-                    service->first, service->second.start_period, service->second.retries
-                };
-            }
-        }
-    }
-    return out;
-}
-
-/// Someone who deploys a failed version again knows that it needs longer than its check allows.
-Result<void> exempt_repeated_attempts(Api& api, Doc job, outcome::EarlyRevert& revert) {
-    if (revert.groups.empty()) {
-        return {};
-    }
-    NL_TRY(const Value history, api.find_if_allowed({"job", job["ID"].text(), "versions"}));
-    std::erase_if(revert.groups, [&](const auto& group) {
-        const auto tasks_of = [&](Doc version) {
-            return find_by_name(version["TaskGroups"], group.first)["Tasks"].list();
-        };
-        return std::ranges::any_of(Doc(history)["Versions"].list(), [&](Doc version) {
-            return version["Version"].integer() < job["Version"].integer() &&
-                   !version["Stable"].flag() && tasks_of(version) == tasks_of(job);
-        });
-    });
-    return {};
-}
-
 }  // namespace
 
 Result<bool> has_stable_version(Api& api, const std::string& job) {
@@ -77,9 +35,7 @@ Result<bool> has_stable_version(Api& api, const std::string& job) {
     });
 }
 
-Result<void> VersionSubmitter::submit(
-    Value job, const StringMap& images, const std::set<std::string>& crowded
-) {
+Result<void> VersionSubmitter::submit(Value job, const StringMap& images) {
     Value::Map request;
     // A preview omits the source, because resubmitting it would replace the main job.
     if (!context_.flags().given("preview")) {
@@ -121,8 +77,6 @@ Result<void> VersionSubmitter::submit(
             )
         );
     } else if (!is_settled) {
-        registered_->early_revert = early_revert_of(stored, project_, crowded);
-        NL_TRY_VOID(exempt_repeated_attempts(api_, stored, registered_->early_revert));
         NL_TRY_VOID(follow_version(context_, api_, file_, *registered_));
         is_released_ = true;
         NL_TRY_VOID(follow_last_steps(context_, api_, file_, *registered_));

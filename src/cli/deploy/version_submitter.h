@@ -25,11 +25,8 @@ public:
     )
         : context_(context), api_(api), file_(file), id_(id), before_(before), project_(project) {}
 
-    /// Registers the job, waits for it and prints its URL. `crowded` has the groups that stop first
-    /// only for lack of room. Errors: as follow_version.
-    Result<void> submit(
-        Value job, const StringMap& images, const std::set<std::string>& crowded = {}
-    );
+    /// Registers the job, waits for it and prints its URL. Errors: as follow_version.
+    Result<void> submit(Value job, const StringMap& images);
 
     bool is_registered() const { return registered_.has_value(); }
     /// Returns true if the version's services are healthy, so that it stays even if a last step

@@ -130,7 +130,6 @@ outcome::Allocation observe_allocation(Doc alloc) {
         .has_deployment_status = !deployed.is_null(),
         .is_canary = deployed["Canary"].flag(),
         .is_healthy = optional_flag(deployed["Healthy"]),
-        .judged_at = read_time(deployed["Timestamp"]),
         .replacement = observe_replacement(alloc["Replacement"], rollout["Waiting"])
     };
     out.rollout = {

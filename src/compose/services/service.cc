@@ -616,11 +616,6 @@ private:
             const Duration time = std::max(time_of(*check, key, seconds(30)), seconds(1));
             to.set_text(key, duration_text(time));
         }
-        constexpr std::int64_t kDefaultRetries = 3;
-        const std::int64_t retries = read_number(check->text_at("retries")).value_or(0);
-        ServiceSettings& settings = draft_.settings[service_.name];
-        settings.start_period = read_duration(check->text_at("start_period")).value_or(Duration{});
-        settings.retries = retries > 0 ? retries : kDefaultRetries;
         return {};
     }
 

@@ -78,26 +78,13 @@ def test_a_migration_runs_once_in_each_release_also_on_a_full_node(project):
 
 
 @long_test
-def test_a_hung_service_that_stopped_first_for_lack_of_room_is_reverted_early(project):
-    web = {"image": "local/app:1", "ports": ["8080"], "healthcheck": {"test": "wget -qO- 127.0.0.1:8080", "interval": "2s", "start_period": "5s"}}
-    project.write(web=web)
-    project.deploy()
-    with without_free_memory(project.site):
-        project.write(web=web | {"command": ["sleep", "600"], "init": True})
-        said = project.deploy(code=1)
-        assert f"job revert {project.job} 0" in said and "raise start_period" in said
-        until("the old version", lambda: project.host.run("docker", "exec", project.containers()["web"], "wget", "-qO-", "127.0.0.1:8080", code=None).stdout)
-
-
-@long_test
-def test_a_second_attempt_gives_a_slow_service_its_time(project):
+def test_a_slow_service_that_stopped_first_is_called_down_and_gets_its_time(project):
     web = {"image": "local/app:1", "init": True, "healthcheck": {"test": "test -e /ready", "interval": "2s", "start_period": "5s"}, "ports": ["8080"]}
     project.write(web=web | {"command": ["sh", "-c", "touch /ready; httpd -f -p 8080 -h /www"]})
     project.deploy()
     with without_free_memory(project.site):
         project.write(web=web | {"command": ["sh", "-c", "sleep 65; touch /ready; httpd -f -p 8080 -h /www"]})
-        assert "deploy it again" in project.deploy(code=1)
-        project.deploy()
+        assert f"job revert {project.job} 0" in project.deploy()
 
 
 def test_a_scaled_service_returns_to_one_instance_when_it_gains_a_volume_or_a_fixed_port(project):
