@@ -153,10 +153,14 @@ struct ValueScenario : Observer {
     std::string run() {
         const ScenarioLine line = line_of("change");
         if (!judge) {
+            const HealthRule health{
+                .has_checks = !line.has("unchecked"),
+                .deadline = seconds(number_at(line, "deadline", 300))
+            };
             judge.emplace(ValueChange{
                 .program = "nomad-lite",
                 .job = "shop",
-                .groups = {{"web", HealthRule{.has_checks = !line.has("unchecked")}}},
+                .groups = {{"web", health}},
                 .index = 10,
                 .age =
                     line.has("age") ? std::optional(seconds(number_at(line, "age"))) : std::nullopt,

@@ -15,6 +15,8 @@ constexpr Duration kChangeNoticedWithin = seconds(5);
 constexpr Duration kRolloutHeldAfter = seconds(10);
 /// A first start may crash until a service that it needs is up.
 constexpr std::int64_t kFirstStartRestartsMax = 3;
+/// It may also fail its checks until a script has set up that service, which a wait prevents.
+constexpr Duration kFirstStartAwaitedFor = seconds(30);
 constexpr const char* kUnrelatedOutage = "that did not begin with this value";
 constexpr const char* kUnreadItems = "it does not read these items";
 constexpr const char* kOutageWarning = "outage";
@@ -80,9 +82,6 @@ Outcome ValueJudge::decide(const ValueView& view) {
         notes_.push_back(
             {.text = fmt::format("Starting job \"{}\" with the new value...", change_.job)}
         );
-        if (!first_starts_.empty()) {
-            notes_.push_back({.text = "If it needs something that you set up next, pass -detach."});
-        }
     }
     const Duration noticed_within = kChangeNoticedWithin + change_.template_wait -
                                     std::max(change_.age.value_or(Duration{}), Duration{});
@@ -153,8 +152,10 @@ void ValueJudge::add_first_start(const Allocation& alloc, ValueProgress& progres
                                : "an allocation is not healthy after " + to_string(deadline);
         progress.failed_alloc = alloc.id;
         progress.is_down = has_failed;
-    } else {
+    } else if (elapsed_ < kFirstStartAwaitedFor) {
         progress.is_open = progress.is_moving = true;
+    } else {
+        warn_of_outage("it has only just started, and may need longer or wait for another service");
     }
 }
 
