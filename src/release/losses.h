@@ -51,6 +51,8 @@ struct CountFacts {
     /// True if the running version's file had a count, which the user has therefore deleted.
     bool had_count{};
     bool is_within_limits{};
+    /// As after `docker compose down`, such a project starts as its file describes it.
+    bool is_stopped_project{};
     /// True if a Compose service gains a fixed port or a writable mount, which it was not scaled
     /// with.
     bool gains_exclusive_resource{};

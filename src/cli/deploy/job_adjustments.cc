@@ -161,6 +161,7 @@ Result<std::set<std::string>> keep_scaled_counts(
             .had_count = release::outline_job_file(source).counted_groups.contains(name),
             .is_within_limits = limits.is_null() || (limits["Min"].integer() <= count &&
                                                      count <= limits["Max"].integer()),
+            .is_stopped_project = is_compose && registered["Stop"].flag(),
             .gains_exclusive_resource =
                 is_compose && exclusive_resources(*group) > exclusive_resources(running)
         };

@@ -98,6 +98,15 @@ def test_a_scaled_service_returns_to_one_instance_when_it_gains_a_volume_or_a_fi
     assert project.counts() == {"a": 1, "b": 1}
 
 
+def test_a_stopped_project_starts_without_its_scaled_counts(project):
+    project.write(worker={"image": "local/app:1"})
+    project.deploy("-detach")
+    until("the deployment's end", lambda: project.site.server.cli("job", "scale", "-detach", project.job, "worker", "2", check=False).returncode == 0, 60)
+    project.cli("job", "stop", "-detach", project.job)
+    project.deploy("-detach")
+    assert project.counts() == {"worker": 1}
+
+
 @long_test
 def test_a_migration_that_does_not_run_in_one_group_is_named(project):
     project.write(MIGRATIONS, migrate=MIGRATE | {"command": ["sh", "-c", "cat /app/migrations/* > /app/schema"], "volumes": [".:/app"]}, web=WEB)
