@@ -141,7 +141,7 @@ constexpr std::array<Switch, 7> kSwitches{{
      .help = "Whether system jobs may preempt lower-priority jobs."},
 }};
 
-Result<int> run_set_scheduler(Context& context, Api& api) {
+Result<int> set_scheduler(Context& context, Api& api, bool is_second_attempt) {
     NL_TRY_OR(
         const Value present,
         api.get({"operator", "scheduler", "configuration"}),
@@ -187,10 +187,18 @@ Result<int> run_set_scheduler(Context& context, Api& api) {
         "Error setting scheduler configuration"
     );
     if (!Doc(answer)["Updated"].flag()) {
+        // A new cluster's leader has just stored the first configuration.
+        if (current == "0" && !is_second_attempt) {
+            return set_scheduler(context, api, true);
+        }
         return failure("Scheduler configuration could not be atomically updated, please try again");
     }
     context.line("Scheduler configuration updated!");
     return 0;
+}
+
+Result<int> run_set_scheduler(Context& context, Api& api) {
+    return set_scheduler(context, api, false);
 }
 
 Result<int> run_gc(Context& /*context*/, Api& api) {

@@ -77,7 +77,7 @@ Result<int> run_operator_autopilot_get(Context& context, Api& api) {
     return 0;
 }
 
-Result<int> run_set(Context& context, Api& api) {
+Result<int> set_autopilot(Context& context, Api& api, bool is_second_attempt) {
     NL_TRY_OR(
         const Value present,
         api.get({"operator", "autopilot", "configuration"}),
@@ -134,10 +134,18 @@ Result<int> run_set(Context& context, Api& api) {
         "Error setting Autopilot configuration"
     );
     if (!Doc(answer).flag()) {
+        // A new cluster's leader has just stored the first configuration.
+        if (Doc(present)["ModifyIndex"].integer() == 0 && !is_second_attempt) {
+            return set_autopilot(context, api, true);
+        }
         return failure("Configuration could not be atomically updated, please try again");
     }
     context.line("Configuration updated!");
     return 0;
+}
+
+Result<int> run_set(Context& context, Api& api) {
+    return set_autopilot(context, api, false);
 }
 
 Result<int> run_health(Context& context, Api& api) {
