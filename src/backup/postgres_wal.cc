@@ -53,6 +53,13 @@ constexpr unsigned kWalAbortPrepared = 0x40;
 constexpr std::int64_t kPostgresEpochMicroseconds = 946'684'800'000'000;
 constexpr std::int64_t kPostgresTimeMax = 8'000'000'000'000'000;
 
+// ControlFileData.
+constexpr std::size_t kControlStateAt = 16;
+constexpr std::size_t kControlCheckpointAt = 32;
+constexpr std::uint32_t kControlShutDown = 1;
+/// A checkpoint's record and the header of a page that it crosses.
+constexpr std::uint64_t kWalCheckpointBytesMax = 192;
+
 /// Returns 0 for a field that is outside of `data`.
 template <class T>
 T wal_field(BytesView data, std::size_t at) {
@@ -144,6 +151,12 @@ std::vector<WalTimeline> parse_wal_history(std::string_view history, std::uint32
     }
     out.push_back({timeline, begin});
     return out;
+}
+
+bool was_shut_down_at(BytesView control, std::uint64_t end) {
+    const auto checkpoint = wal_field<std::uint64_t>(control, kControlCheckpointAt);
+    return wal_field<std::uint32_t>(control, kControlStateAt) == kControlShutDown &&
+           checkpoint < end && end - checkpoint <= kWalCheckpointBytesMax;
 }
 
 std::uint64_t wal_segment_bytes(BytesView header) {

@@ -47,6 +47,10 @@ std::uint64_t wal_segment_bytes(BytesView header);
 /// `position`. PostgreSQL reuses files, so a segment has old pages after its written ones.
 std::uint32_t wal_page_timeline(BytesView page, std::uint64_t position);
 
+/// Returns true if `control`, the contents of pg_control, shows a clean shutdown whose checkpoint
+/// is the last record before the position `end`.
+bool was_shut_down_at(BytesView control, std::uint64_t end);
+
 /// Follows the records of consecutive segments, to find where a recovery to a time will stop.
 class WalReader {
 public:

@@ -53,6 +53,19 @@ bool has_later_wal(const PostgresDirectory& data, const RecoveryPlan& plan, Wall
            std::cmp_greater_equal(segment.number, plan.archives.front().last);
 }
 
+/// Returns true if the database has written nothing since the end of the archive `id`.
+bool has_archived_shutdown(const PostgresDirectory& data, WalStore& store, const std::string& id) {
+    const auto archive = store.archive(id);
+    if (!archive) {
+        return false;
+    }
+    const auto last = store.read_segment(*archive, archive->last);
+    return last && was_shut_down_at(
+                       data.files.read("global/pg_control").value_or(""),
+                       archive->segment(archive->last).position() + last->size()
+                   );
+}
+
 }  // namespace
 
 ReplacedFiles::ReplacedFiles(
@@ -90,7 +103,14 @@ bool ReplacedFiles::is_failing(const std::string& series) const {
 }
 
 Result<void> ReplacedFiles::catch_up(WalStore& store) {
-    if (!PostgresDirectory::find(volume_.path)) {
+    const auto data = PostgresDirectory::find(volume_.path);
+    if (!data) {
+        return {};
+    }
+    if (const std::string id = data->marker(session_.permit.series).id;
+        !id.empty() && !data->wal_head() && has_archived_shutdown(*data, store, id)) {
+        archive_id_ = id;
+        is_caught_up_ = true;
         return {};
     }
     WalArchiver archiver(volume_.path, session_.permit.series, false);

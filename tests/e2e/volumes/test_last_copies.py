@@ -48,6 +48,16 @@ def test_a_damaged_database_is_restored_with_the_wal_that_a_full_store_refuses()
 
 
 @long_test
+def test_a_database_that_lost_its_wal_after_a_clean_stop_is_restored_to_a_later_time():
+    with Shop(*PROJECT) as shop:
+        machine = DatabaseMachine(shop).install_server().deploy().archive()
+        machine.sql(ORDER)
+        shutil.rmtree(stopped_files(machine) / "pg_wal")
+        said = machine.restore_in_place("-time", datetime.now().astimezone().isoformat())
+        assert machine.sql(COUNT) == "1" and "missing" not in said, said
+
+
+@long_test
 def test_a_time_that_the_archive_may_lack_is_refused_but_a_damaged_or_lost_database_comes_back():
     with Shop(*PROJECT) as shop:
         machine = DatabaseMachine(shop).install_server().deploy()
