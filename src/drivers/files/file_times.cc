@@ -16,6 +16,8 @@ namespace nl::drivers {
 namespace {
 
 constexpr std::int64_t kFileTimeSecond = seconds(1).ns;
+/// The second of January 1980. ZIP files cannot hold earlier times, in any time zone.
+constexpr WallTime kEarliestFileTime{315'619'200 * kFileTimeSecond};
 
 }  // namespace
 
@@ -26,6 +28,7 @@ WallTime modification_time(const struct stat& file) {
 }
 
 void set_modification_time(int directory, const std::string& path, WallTime time) {
+    time = std::max(time, kEarliestFileTime);
     const std::array times{
         timespec{0, UTIME_OMIT},
         timespec{time.unix_ns / kFileTimeSecond, time.unix_ns % kFileTimeSecond}

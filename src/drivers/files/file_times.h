@@ -16,7 +16,7 @@ inline constexpr const char* kFileTimesLabel = "nomad-lite.file-times";
 
 WallTime modification_time(const struct stat& file);
 /// `path` is relative to the descriptor `directory`. It follows no final symlink, and ignores
-/// errors, because the file is usable without its time.
+/// errors, because the file is usable without its time. A time before 1980 becomes 1980.
 void set_modification_time(int directory, const std::string& path, WallTime time);
 
 std::string file_time_line(std::string_view path, WallTime time);

@@ -4,6 +4,7 @@ import hashlib
 import os
 import re
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -94,6 +95,13 @@ def test_a_late_download_is_not_older_than_what_was_built_from_the_last_result(a
     (tmp_path / "report").touch()
     assert submit(agent, "-attach", job, cwd=tmp_path).returncode == 0
     assert (tmp_path / "out").stat().st_mtime_ns >= (tmp_path / "report").stat().st_mtime_ns
+
+
+def test_a_file_from_1970_can_be_put_into_a_zip_file(agent, tmp_path):
+    write(tmp_path, {"old": "text"})
+    os.utime(tmp_path / "old", (1, 1))
+    done = run(agent, tmp_path, "-upload", ".", "-collect", "new", "touch -d @1 new; stat -c %Y old")
+    assert [time.localtime(int(seconds)).tm_year for seconds in (done.stdout, (tmp_path / "new").stat().st_mtime)] == [1980, 1980]
 
 
 def test_times_and_the_executable_bit_survive_both_ways(agent, tmp_path):
