@@ -40,7 +40,7 @@ def test_a_collection_removes_only_images_that_no_job_needs_and_a_registry_has(w
     registry, ids = start_registry(host, tmp_path, request), {}
     name = f"{registry.address}/team/app:stable"
     project = write(tmp_path / "shop", {"compose.yaml": json.dumps({"services": {"web": {"image": name, "restart": "always"}}})})
-    for edition in ("built", "old", "tagged", "previous", "current", "broken"):
+    for edition in ("built", "old", "release", "tagged", "previous", "current", "broken"):
         if edition == "built":
             host.make_image(name, edition)
         else:
@@ -48,13 +48,15 @@ def test_a_collection_removes_only_images_that_no_job_needs_and_a_registry_has(w
             host.docker("pull", name)
         ids[edition] = host.docker("inspect", "-f", "{{.Id}}", name).strip()
         host.deploy(project, code=int(edition == "broken"))
+        if edition == "release":
+            server.cli("job", "tag", "apply", "-name", "release", "shop")
     host.docker("tag", ids["tagged"], f"{registry.address}/mine:1")
     until("the revert", lambda: server.api("/v1/job/shop/deployment")["Status"] == "successful")
     server.cli("job", "stop", "shop")
     until("the containers to go", lambda: not host.docker("ps", "-aq"))
     server.cli("system", "gc")
     tags = host.docker("images", "--format", "{{.Repository}}:{{.Tag}}")
-    assert {edition for edition, image in ids.items() if image[7:19] in tags} == {"built", "previous", "current"}
+    assert {edition for edition, image in ids.items() if image[7:19] in tags} == {"built", "release", "previous", "current"}
     assert "mine:1" in tags and name in tags
 
 
@@ -75,3 +77,35 @@ def test_only_the_job_whose_login_pulled_an_image_starts_without_the_registry(wo
     registry.stop()
     server.cli("job", "restart", "-reschedule", "owner")
     assert outcome("later") == {"Driver Failure"}
+
+
+def test_a_later_launch_of_a_job_with_a_login_starts_without_the_registry(world, tmp_path, request):
+    server, host = world
+    registry = start_registry(host, tmp_path, request, ("reader", "secret"))
+    name, digest = push(host, registry, "nightly", "true")
+    config = {"image": f"{name}@{digest}", "force_pull": True, "auth": [{"username": "reader", "password": "secret"}]}
+    groups = [{"Name": "g", "Tasks": [{"Name": "t", "Driver": "docker", "Config": config}]}]
+    server.api("/v1/jobs", "PUT", {"Job": {"ID": "nightly", "Type": "batch", "ParameterizedJob": {}, "TaskGroups": groups}})
+
+    def launch():
+        child = server.api("/v1/job/nightly/dispatch", "PUT", {})["DispatchedJobID"]
+        return until("the start", lambda: {"Started", "Driver Failure"} & {
+            event["Type"] for event in server.api(f"/v1/job/{child}/allocations")[0]["TaskStates"]["t"]["Events"]})
+
+    assert launch() == {"Started"}
+    registry.stop()
+    assert launch() == {"Started"}
+
+
+def test_an_image_that_is_pinned_by_its_id_survives_a_prune(world):
+    server, host = world
+    host.make_image("local/loaded:1", "first")
+    image = host.docker("inspect", "-f", "{{.Id}}", "local/loaded:1").strip()
+    config = {"image": "local/loaded:1", "labels": [{"nomad-lite.image_id": image}]}
+    server.api("/v1/jobs", "PUT", {"Job": {"ID": "loaded", "TaskGroups": [{"Name": "g", "Tasks": [{"Name": "t", "Driver": "docker", "Config": config}]}]}})
+    until("the start", lambda: server.api("/v1/job/loaded/allocations")[0]["ClientStatus"] == "running")
+    server.cli("job", "stop", "loaded")
+    until("the container to go", lambda: not host.docker("ps", "-aq", "--filter", f"ancestor={image}"))
+    host.make_image("local/loaded:1", "second")
+    host.docker("image", "prune", "-f")
+    assert image in host.docker("images", "-q", "--no-trunc")

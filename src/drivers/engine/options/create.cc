@@ -73,13 +73,11 @@ StringMap labels_of(
     out.insert_or_assign(kInstanceLabel, task.id.str());
     out.insert_or_assign(kNodeLabel, task.node_id);
     out.insert_or_assign(kDirectoryLabel, std::filesystem::path(files).parent_path().string());
-    // A dispatched or periodic job is named after the one it comes from.
-    const std::size_t child =
-        std::min(task.job_id.find("/dispatch-"), task.job_id.find("/periodic-"));
+    const std::string parent = launching_job_id(task.job_id);
     const std::pair<const char*, std::string> extra[] = {
         {"job_name", task.job_name},
         {"job_id", task.job_id},
-        {"parent_job_id", child == std::string::npos ? "" : task.job_id.substr(0, child)},
+        {"parent_job_id", parent == task.job_id ? "" : parent},
         {"task_group_name", task.group},
         {"task_name", task.id.task},
         {"namespace", task.namespace_},
@@ -332,6 +330,11 @@ Result<void> add_process(const client::TaskSpec& task, const ContainerConfig& c,
 }
 
 }  // namespace
+
+std::string launching_job_id(const std::string& job_id) {
+    // A dispatched or periodic job is named after the one it comes from.
+    return job_id.substr(0, std::min(job_id.find("/dispatch-"), job_id.find("/periodic-")));
+}
 
 std::string container_name(std::string_view task, const Uuid& alloc) {
     std::string out = fmt::format("{}-{}", task, alloc.str());
