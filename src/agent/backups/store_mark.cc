@@ -36,6 +36,15 @@ Presence find_known_backup(const std::string& directory, std::string_view patter
     return out;
 }
 
+/// Releases before 0.4.0 set no marks, and the cluster may have forgotten the backups on a disk
+/// that was rotated out.
+bool is_store_of_earlier_release(const std::string& path) {
+    const auto has = [&](std::string_view name) {
+        return find_known_backup(path, name) == Presence::Present;
+    };
+    return (has("_backups") || has("_cluster")) && !has("_store-*");
+}
+
 }  // namespace
 
 api::StoreObservation observe_store(
@@ -51,7 +60,7 @@ api::StoreObservation observe_store(
             return out;
         }
     }
-    Presence backups = Presence::Absent;
+    Presence backups = is_store_of_earlier_release(path) ? Presence::Present : Presence::Absent;
     for (const std::string& pattern : identity.known_backups) {
         if (backups != Presence::Present) {
             backups = std::max(backups, find_known_backup(path, pattern));

@@ -32,13 +32,16 @@ struct StoreRecord {
     StringMap wrong_paths{};
     /// Directories that were accepted before remain so, because people rotate their backup disks.
     std::vector<std::string> earlier_marks{};
+    /// The observers whose directories the operator has accepted, until they have marked them.
+    StringMap accepted_paths{};
     NL_FIELDS(
         StoreRecord,
         (1, mark),
         (2, configuration),
         (3, is_confirmed),
         (4, wrong_paths),
-        (5, earlier_marks)
+        (5, earlier_marks),
+        (6, accepted_paths)
     )
 };
 
@@ -58,7 +61,8 @@ Result<StoreRecord> current_store_record(const Context& context) {
                                                  : StoreRecord{
                                                        .mark = record.mark,
                                                        .configuration = configuration,
-                                                       .earlier_marks = record.earlier_marks
+                                                       .earlier_marks = record.earlier_marks,
+                                                       .accepted_paths = record.wrong_paths
                                                    };
 }
 
@@ -120,11 +124,16 @@ StoreRecord with_observation(
         const model::Node* node = context.state.node(Uuid::parse(id).value_or(Uuid()));
         return id == kLeaderObserver ? context.agent->name : node != nullptr ? node->name : "";
     };
-    std::erase_if(record.wrong_paths, [&](const auto& entry) {
+    const auto is_settled = [&](const auto& entry) {
         const std::string machine = machine_of(entry.first);
         return machine.empty() || machine == machine_of(observer);
-    });
-    if (!record.is_confirmed && !seen.mark.empty()) {
+    };
+    std::erase_if(record.wrong_paths, is_settled);
+    if (seen.mark.empty()) {
+        return record;
+    }
+    std::erase_if(record.accepted_paths, is_settled);
+    if (!record.is_confirmed && record.accepted_paths.empty()) {
         if (!record.mark.empty() && record.mark != seen.mark) {
             record.earlier_marks.insert(record.earlier_marks.begin(), record.mark);
             record.earlier_marks.resize(std::min(record.earlier_marks.size(), kEarlierMarksMax));

@@ -4,7 +4,7 @@ import re
 import shutil
 
 import pytest
-from backup_support import backup_agent, shell
+from backup_support import backup_agent, shell, static_volumes
 from driver_support import wait_driver
 from harness import BINARY, Cluster, earlier_release, until
 from private_network import long_test
@@ -25,6 +25,14 @@ def unmount(folder):
     (folder / "store").rename(folder / "share")
     # Outputs and images are written whatever the directory is.
     (folder / "store/.images").mkdir(parents=True)
+
+
+def upgrade(agent):
+    agent.terminate()
+    agent.arguments[0] = BINARY
+    agent.start()
+    agent.api().wait_leader()
+    wait_driver(agent, "volume_backup")
 
 
 def advice(agent):
@@ -54,16 +62,42 @@ def test_an_empty_mount_point_takes_no_backup_until_it_is_accepted(tmp_path):
 
 
 @long_test
+def test_the_advice_accepts_a_second_nodes_own_directory(tmp_path):
+    with Cluster() as cluster:
+        agent = with_first_backup(cluster, tmp_path)
+        cluster.rpc_ports = [agent.addresses()["rpc"].rsplit(":", 1)[1]]
+        cluster.start_clients(1, client=static_volumes(shared=tmp_path / "own", other=tmp_path / "other"))
+        (tmp_path / "other/orders").write_text("monday")
+        until("both nodes", lambda: [one["Drivers"]["volume_backup"]["Healthy"] for one in agent.api().get("/v1/nodes")] == [True, True])
+        shell(agent, "nomad-lite volume backup other", fails=True)
+        shell(agent, re.search("echo .*", advice(agent)[0])[0])
+        # A restore only reads, but reports the old store, as the leader does every few seconds.
+        shell(agent, "nomad-lite volume restore -replace files")
+        shell(agent, f"nomad-lite volume backup other; {BACK_UP}")
+        assert not advice(agent)
+
+
+@long_test
+@pytest.mark.skipif(not earlier_release("16e6ff0"), reason="NL_OLD_BINARY does not name 16e6ff0")
+def test_disks_that_an_earlier_release_rotated_need_no_step(tmp_path):
+    with Cluster(earlier_release("16e6ff0")) as cluster:
+        agent = with_first_backup(cluster, tmp_path)
+        unmount(tmp_path)
+        shell(agent, BACK_UP)
+        upgrade(agent)
+        shell(agent, BACK_UP)
+        (tmp_path / "store").rename(tmp_path / "second")
+        (tmp_path / "share").rename(tmp_path / "store")
+        shell(agent, BACK_UP)
+
+
+@long_test
 @pytest.mark.skipif(not earlier_release("16e6ff0"), reason="NL_OLD_BINARY does not name 16e6ff0")
 def test_the_store_of_an_earlier_release_is_known_by_its_backups(tmp_path):
     with Cluster(earlier_release("16e6ff0")) as cluster:
         agent = with_first_backup(cluster, tmp_path)
-        agent.terminate()
         unmount(tmp_path)
-        agent.arguments[0] = BINARY
-        agent.start()
-        agent.api().wait_leader()
-        wait_driver(agent, "volume_backup")
+        upgrade(agent)
         until("the condition", lambda: advice(agent))
         shell(agent, BACK_UP, fails=True)
         shutil.rmtree(tmp_path / "store")
