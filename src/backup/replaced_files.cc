@@ -221,7 +221,8 @@ Result<void> ReplacedFiles::check_nothing_is_missing(
     if (may_be_missing && !order.force) {
         return failure(
             "the store has the transactions up to {0}, and later ones {1} missing. The volume is "
-            "unchanged. {2}To restore without them, use -time {0} or add -force",
+            "unchanged. {2}To restore without them, use -time {0}, or add -force, which also "
+            "deletes the old files if the disk has no space for them",
             to_rfc3339(end),
             is_ahead ? "are" : "may be",
             is_ahead ? "To save them, repair the store, start the job and run `volume backup`. "

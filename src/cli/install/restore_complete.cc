@@ -150,7 +150,7 @@ Result<void> print_steps_after_restore(
             join(others, ", ")
         );
     }
-    NL_TRY(const Value backups, api.get({"cluster", "backup"}));
+    const Value backups = api.get_for_display({"cluster", "backup"});
     print_uncovered_mounts(
         context,
         backups,
