@@ -179,18 +179,17 @@ private:
 /// Jobs with at most this many groups and fan-out items are sent to nodes in full.
 constexpr std::size_t kWholeJobParts = 16;
 
-/// Copies a job without its groups. Copying thousands of groups only to drop them would take tens
-/// of milliseconds.
-std::shared_ptr<model::Job> without_groups(const model::Job& job) {
+/// Copies a struct without one of its members. Copying thousands of groups or items only to drop
+/// them would take milliseconds.
+template <class T>
+T copy_without(const T& whole, const void* omitted) {
     std::vector<const void*> members;
-    visit_fields(job, [&](const FieldInfo&, const auto& member) { members.push_back(&member); });
-    auto out = std::make_shared<model::Job>();
+    visit_fields(whole, [&](const FieldInfo&, const auto& member) { members.push_back(&member); });
+    T out;
     auto from = members.begin();
-    visit_fields(*out, [&](const FieldInfo&, auto& member) {
-        using Member = std::remove_reference_t<decltype(member)>;
-        const auto* source = static_cast<const Member*>(*from++);
-        if constexpr (!std::is_same_v<Member, decltype(model::Job::task_groups)>) {
-            member = *source;
+    visit_fields(out, [&](const FieldInfo&, auto& member) {
+        if (const void* source = *from++; source != omitted) {
+            member = *static_cast<const std::remove_reference_t<decltype(member)>*>(source);
         }
     });
     return out;
@@ -199,14 +198,13 @@ std::shared_ptr<model::Job> without_groups(const model::Job& job) {
 /// Copies a job with only one group. A workflow may have thousands, but an allocation needs only
 /// its own.
 std::shared_ptr<const model::Job> with_group(const model::Job& job, std::string_view name) {
-    auto out = without_groups(job);
+    auto out = std::make_shared<model::Job>(copy_without(job, &job.task_groups));
     const auto group = std::ranges::find(job.task_groups, name, &model::TaskGroup::name);
     if (group != job.task_groups.end()) {
-        out->task_groups.push_back(*group);
-        if (Value& each = out->task_groups.back().each; each.as_list() != nullptr) {
-            // Each allocation carries its own item.
-            each = Value::List();
-        }
+        // Each allocation carries its own item.
+        out->task_groups.push_back(copy_without(*group, &group->each));
+        out->task_groups.back().each =
+            group->each.as_list() != nullptr ? Value(Value::List()) : group->each;
     }
     // The settings that made the job a workflow may be in a removed group.
     if (out->on_failure.empty()) {

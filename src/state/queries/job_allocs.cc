@@ -18,6 +18,16 @@ void fetch_row(const AllocRow* row) {
     __builtin_prefetch(&row->client);
 }
 
+void fetch_parts(const AllocRow& row) {
+    __builtin_prefetch(row.origin.get());
+    // Each item with reserved cores has details, in which the scheduler reads these fields.
+    if (const AllocDetails* details = row.details.get()) {
+        __builtin_prefetch(&details->desired_transition.force_reschedule);
+        __builtin_prefetch(&details->previous_allocation);
+        __builtin_prefetch(&details->next_allocation.bytes.back());
+    }
+}
+
 }  // namespace
 
 void visit_allocs_of_job(
@@ -38,7 +48,7 @@ void visit_allocs_of_job(
             fetch_row(rows[i + kRowsAhead]);
         }
         if (i + kRowsAhead / 2 < rows.size()) {
-            __builtin_prefetch(rows[i + kRowsAhead / 2]->origin.get());
+            fetch_parts(*rows[i + kRowsAhead / 2]);
         }
         const GroupShare* share = rows[i]->origin->share.get();
         if (share != known) {
