@@ -9,7 +9,6 @@
 #include "api/volumes/host_volumes.h"
 #include "base/value_access.h"
 #include "model/host_volume.h"
-#include "model/job/image_pin.h"
 #include "protocol/engine_calls.h"
 #include "wire/value_json.h"
 
@@ -110,18 +109,13 @@ Result<Value::Map> read_engine_query(const Value& body) {
     return query;
 }
 
-/// Only the containerd image store has private tags, and there a digest is also an ID.
+/// Only an image that is pinned by its digest gets a private tag, and the digest is then its ID.
 std::set<std::string> pinned_digests(const model::Job& job) {
     std::set<std::string> out;
     for (const model::TaskGroup& group : job.task_groups) {
         for (const model::Task& task : group.tasks) {
             if (const std::string image = text_at(task.config, {"image"}); image.contains('@')) {
                 out.insert(image.substr(image.find('@') + 1));
-            }
-            for (const Value& labels : list_at(task.config, {"labels"})) {
-                if (std::string id = text_at(labels, {model::kImageIdLabel}); !id.empty()) {
-                    out.insert(std::move(id));
-                }
             }
         }
     }

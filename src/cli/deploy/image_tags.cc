@@ -8,7 +8,6 @@
 #include "cli/deploy/secrets.h"
 #include "cli/requests/wait.h"
 #include "drivers/engine/options/create.h"
-#include "model/job/image_pin.h"
 
 #include <algorithm>
 #include <optional>
@@ -56,7 +55,7 @@ std::optional<release::PinnedImage> registered_image(const std::string& name, Do
     for (const Doc task : tasks_of_job(registered)) {
         const std::string image = task["Config"]["image"].text();
         const Value::Map& labels = driver_map_option(task, "labels");
-        const auto id = labels.find(model::kImageIdLabel);
+        const auto id = labels.find(drivers::kImageIdLabel);
         const bool has_id = image == name && id != labels.end();
         if (has_id || image.starts_with(name + "@") || (image == name && name.contains('@'))) {
             release::PinnedImage out{
@@ -244,7 +243,7 @@ void pin_images(Value& job, const ImagePins& images) {
         member_object(*task, "Config")["image"] = image.reference;
         if (!image.id.empty()) {
             Value::Map labels = driver_map_option(*task, "labels");
-            labels[model::kImageIdLabel] = image.id;
+            labels[drivers::kImageIdLabel] = image.id;
             member_object(*task, "Config")["labels"] = Value::List(1, Value(std::move(labels)));
         }
         if (!image.nodes.empty()) {

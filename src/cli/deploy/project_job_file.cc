@@ -10,8 +10,8 @@
 #include "cli/text_file.h"
 #include "detect/dockerfile.h"
 #include "detect/generated_file.h"
+#include "drivers/engine/options/create.h"
 #include "io/files.h"
-#include "model/job/image_pin.h"
 #include "release/job_outline.h"
 
 #include <algorithm>
@@ -138,7 +138,7 @@ Result<ImagePins> ProjectJobFile::complete(
     // Pinning an image that already runs would by itself restart the job, and empty them.
     for (const Doc task :
          volumes.unmounted.empty() ? std::vector<Doc>() : tasks_of_job(registered)) {
-        if (!driver_map_option(task, "labels").contains(model::kImageIdLabel)) {
+        if (!driver_map_option(task, "labels").contains(drivers::kImageIdLabel)) {
             pins.erase(task["Config"]["image"].text());
         }
     }

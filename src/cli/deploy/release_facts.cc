@@ -8,7 +8,6 @@
 #include "drivers/engine/options/create.h"
 #include "model/anonymous_volumes.h"
 #include "model/deploy_marks.h"
-#include "model/job/image_pin.h"
 
 #include <sys/stat.h>
 
@@ -151,7 +150,7 @@ std::vector<release::AnonymousVolumeFacts> anonymous_volumes_of(Doc job) {
 
 std::string pinned_image(Doc task) {
     const Value labels = driver_map_option(task, "labels");
-    return Doc(labels)[model::kImageIdLabel].text_or(task["Config"]["image"].text());
+    return Doc(labels)[drivers::kImageIdLabel].text_or(task["Config"]["image"].text());
 }
 
 Result<std::vector<release::AnonymousVolumeFacts>> describe_anonymous_volumes(

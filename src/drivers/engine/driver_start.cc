@@ -13,7 +13,6 @@
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
-#include "model/job/image_pin.h"
 
 namespace nl::drivers {
 namespace {
@@ -70,16 +69,17 @@ void EngineDriver::run_start(const client::TaskSpec& spec, Ticket ticket) {
 Result<std::string> EngineDriver::acquire_image(
     const client::TaskSpec& spec, ContainerPlan& plan, const Images::Say& notify
 ) {
-    const auto inspect = [this](const std::string& image) {
+    const auto id_of = [this](const std::string& image) {
         const std::string target = "/images/" + percent_encode(image) + "/json";
-        return engine_.call("GET", target, {}, policy_.call_timeout, &stop_).value_or(Value());
+        return text_at(
+            engine_.call("GET", target, {}, policy_.call_timeout, &stop_).value_or(Value()), {"Id"}
+        );
     };
-    const auto id_of = [&](const std::string& image) { return text_at(inspect(image), {"Id"}); };
     // The tag may have moved since this version was deployed. A node that lacks the image of that
     // time has its own copy under the tag. In the containerd image store, a digest is also an ID.
     const std::string named = plan.image;
     const bool has_digest = parse_image(named).digest;
-    const auto label = plan.config.labels.find(model::kImageIdLabel);
+    const auto label = plan.config.labels.find(kImageIdLabel);
     const bool has_label = label != plan.config.labels.end();
     const std::string digest = has_digest ? named.substr(named.find('@') + 1) : "";
     const std::string pin = has_label ? label->second : digest;
@@ -112,7 +112,7 @@ Result<std::string> EngineDriver::acquire_image(
         acquired = images_.acquire(plan, user.task, notify, stop_);
     }
     NL_TRY(std::string image, std::move(acquired));
-    if (uses_local && (image == digest || value_at(inspect(image), {"Descriptor"}) != nullptr)) {
+    if (uses_local && image == digest) {
         images_.keep(image, named, stop_);
     }
     if (policy_.engine == Engine::Podman || uses_local) {

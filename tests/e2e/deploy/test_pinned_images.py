@@ -85,27 +85,13 @@ def test_a_later_launch_of_a_job_with_a_login_starts_without_the_registry(world,
     name, digest = push(host, registry, "nightly", "true")
     config = {"image": f"{name}@{digest}", "force_pull": True, "auth": [{"username": "reader", "password": "secret"}]}
     groups = [{"Name": "g", "Tasks": [{"Name": "t", "Driver": "docker", "Config": config}]}]
-    server.api("/v1/jobs", "PUT", {"Job": {"ID": "nightly", "Type": "batch", "ParameterizedJob": {}, "TaskGroups": groups}})
+    server.api("/v1/jobs", "PUT", {"Job": {"ID": "nightly", "Type": "batch", "ParameterizedJob": {"Payload": "optional"}, "TaskGroups": groups}})
 
     def launch():
-        child = server.api("/v1/job/nightly/dispatch", "PUT", {})["DispatchedJobID"]
+        child = server.api("/v1/job/nightly/dispatch", "PUT", {"JobID": "nightly"})["DispatchedJobID"]
         return until("the start", lambda: {"Started", "Driver Failure"} & {
             event["Type"] for event in server.api(f"/v1/job/{child}/allocations")[0]["TaskStates"]["t"]["Events"]})
 
     assert launch() == {"Started"}
     registry.stop()
     assert launch() == {"Started"}
-
-
-def test_an_image_that_is_pinned_by_its_id_survives_a_prune(world):
-    server, host = world
-    host.make_image("local/loaded:1", "first")
-    image = host.docker("inspect", "-f", "{{.Id}}", "local/loaded:1").strip()
-    config = {"image": "local/loaded:1", "labels": [{"nomad-lite.image_id": image}]}
-    server.api("/v1/jobs", "PUT", {"Job": {"ID": "loaded", "TaskGroups": [{"Name": "g", "Tasks": [{"Name": "t", "Driver": "docker", "Config": config}]}]}})
-    until("the start", lambda: server.api("/v1/job/loaded/allocations")[0]["ClientStatus"] == "running")
-    server.cli("job", "stop", "loaded")
-    until("the container to go", lambda: not host.docker("ps", "-aq", "--filter", f"ancestor={image}"))
-    host.make_image("local/loaded:1", "second")
-    host.docker("image", "prune", "-f")
-    assert image in host.docker("images", "-q", "--no-trunc")

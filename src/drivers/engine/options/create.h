@@ -57,6 +57,8 @@ std::string launching_job_id(const std::string& job_id);
 inline constexpr const char* kAllocLabel = "com.hashicorp.nomad.alloc_id";
 inline constexpr const char* kInstanceLabel = "nomad-lite.instance";
 inline constexpr const char* kNodeLabel = "nomad-lite.node_id";
+/// Set by `deploy`: the ID of the image that the task's tag named, if no registry has a digest.
+inline constexpr const char* kImageIdLabel = "nomad-lite.image_id";
 /// The agent's own folder for the engine: it is the same though the node gets another id.
 inline constexpr const char* kDirectoryLabel = "nomad-lite.directory";
 
