@@ -45,7 +45,8 @@ def test_an_empty_mount_point_takes_no_backup_until_it_is_accepted(tmp_path):
         unmount(tmp_path)
         assert "is not the store that this cluster has used" in shell(agent, BACK_UP, fails=True)
         assert [one.name for one in (tmp_path / "store").iterdir()] == [".images"]
-        shell(agent, re.search("echo .*", advice(agent)[0])[0])
+        # The leader may record a look from before the unmount, which clears the condition until its next one.
+        shell(agent, re.search("echo .*", until("the condition", lambda: advice(agent))[0])[0])
         shell(agent, BACK_UP)
         assert not advice(agent)
 
