@@ -30,7 +30,10 @@ Result<std::string> content_stamp(const std::string& volume) {
 }
 
 /// Returns true if the readable WAL of `data` goes beyond `plan`, which ends at the time `end`.
-bool has_later_wal(const PostgresDirectory& data, const RecoveryPlan& plan, WallTime end) {
+/// With `suspects_gap`, segments that are gone count too.
+bool has_later_wal(
+    const PostgresDirectory& data, const RecoveryPlan& plan, WallTime end, bool suspects_gap
+) {
     const auto head = data.wal_head();
     if (!head) {
         return false;
@@ -48,7 +51,7 @@ bool has_later_wal(const PostgresDirectory& data, const RecoveryPlan& plan, Wall
         }
     }
     // PostgreSQL has recycled the segments in between, which may have had commits.
-    return !plan.archives.empty() &&
+    return suspects_gap && !plan.archives.empty() &&
            std::cmp_greater(head->current.number, plan.archives.front().last) &&
            std::cmp_greater_equal(segment.number, plan.archives.front().last);
 }
@@ -209,12 +212,15 @@ Result<void> ReplacedFiles::check_nothing_is_missing(
     }
     const bool is_own = series == permit.series;
     const auto old = PostgresDirectory::find(volume_.path);
+    // pg_resetwal also skips segments, but neither troubles the archiver nor begins a new archive.
+    const bool suspects_gap = is_caught_up_ || is_failing(series);
     const bool is_ahead = is_own && has_unsaved_wal() && permit.archives && old &&
                           old->system_id() == restored.system_id() &&
-                          has_later_wal(*old, plan, end);
+                          has_later_wal(*old, plan, end, suspects_gap);
     // An archive does not change while its database is idle, so only the archiver knows this.
     const auto& reported = session_.facts.restore.archived_until;
-    const bool is_reported = reported.contains(series) && order.target_time <= reported.at(series);
+    const bool is_reported =
+        has_wal && reported.contains(series) && order.target_time <= reported.at(series);
     const bool has_open_end = has_wal && (is_own ? !is_caught_up_ : is_failing(series));
     const bool may_be_missing =
         wants_latest ? is_ahead : (is_ahead || has_open_end) && !is_reported;

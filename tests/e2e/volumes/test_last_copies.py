@@ -1,6 +1,7 @@
 """A restore says when transactions are missing, keeps their only copy, and never goes far back unasked."""
 
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -11,7 +12,7 @@ import pytest
 from backup_support import TIMEOUT
 from compose_database import LAYOUTS, ROLES, SETTINGS, VOLUME, DatabaseMachine, Shop
 from harness import BINARY, until
-from postgres_support import IS_USABLE
+from postgres_support import IS_USABLE, PROGRAMS
 from private_network import long_test
 
 pytestmark = pytest.mark.skipif(not (IS_USABLE and shutil.which("dockerd")), reason="needs root, restic, Docker and PostgreSQL")
@@ -55,6 +56,20 @@ def test_a_database_that_lost_its_wal_after_a_clean_stop_is_restored_to_a_later_
         shutil.rmtree(stopped_files(machine) / "pg_wal")
         said = machine.restore_in_place("-time", datetime.now().astimezone().isoformat())
         assert machine.sql(COUNT) == "1" and "missing" not in said, said
+
+
+@long_test
+def test_a_database_is_restored_after_pg_resetwal():
+    with Shop(*PROJECT) as shop:
+        machine = DatabaseMachine(shop).install_server().deploy().archive()
+        machine.sql(ORDER)
+        files = stopped_files(machine)
+        # This is the same directory, by a path that its owner can reach.
+        directory = os.open(files, os.O_RDONLY)
+        subprocess.run([Path(PROGRAMS, "pg_resetwal"), "-f", f"/proc/self/fd/{directory}"], user=files.stat().st_uid, pass_fds=[directory], check=True)
+        os.close(directory)
+        machine.restore_in_place()
+        assert machine.sql(COUNT) == "1"
 
 
 @long_test
