@@ -27,6 +27,14 @@ bool has_running(const Allocations& allocs, const std::string& group) {
     });
 }
 
+/// A task that runs for longer before it exits may have waited for another service.
+bool has_crashed_at_once(const Task& task) {
+    const std::vector<Crash> crashes = crashes_of(task);
+    return task.state != Task::State::Running && !crashes.empty() &&
+           (crashes.back().started_at.is_zero() ||
+            crashes.back().time - crashes.back().started_at < kChangeNoticedWithin);
+}
+
 /// Returns null if the group has none.
 const Allocation* newest_of(const Allocations& allocs, const std::string& group) {
     const Allocation* newest = nullptr;
@@ -143,16 +151,18 @@ void ValueJudge::add_first_start(const Allocation& alloc, ValueProgress& progres
     // The node's own result may be from the time in which the allocation waited for the value.
     const Duration deadline = change_.groups.at(alloc.group).deadline;
     const bool is_late = elapsed_ + change_.age.value_or(Duration{}) >= deadline;
-    const auto crash = first_failure(alloc);
-    const bool has_crashed =
-        !alloc.runs() && crash && crash->task->restarts >= kFirstStartRestartsMax;
+    const bool is_wait_over = elapsed_ >= kFirstStartAwaitedFor;
+    const bool has_crashed = std::ranges::any_of(alloc.tasks, [&](const Task& task) {
+        return has_crashed_at_once(task) &&
+               (is_wait_over || task.restarts >= kFirstStartRestartsMax);
+    });
     if (has_failed || has_crashed || is_late) {
         progress.failure = has_failed || has_crashed
                                ? "an allocation failed"
                                : "an allocation is not healthy after " + to_string(deadline);
         progress.failed_alloc = alloc.id;
         progress.is_down = has_failed;
-    } else if (elapsed_ < kFirstStartAwaitedFor) {
+    } else if (!is_wait_over || !alloc.runs()) {
         progress.is_open = progress.is_moving = true;
     } else {
         warn_of_outage("it has only just started, and may need longer or wait for another service");
