@@ -135,7 +135,8 @@ void AllocRunner::begin_restart(RunnerContext& c) {
                 checks.push_back(id);
             }
         }
-        if (group_->update && group_->update->healthy_deadline > Duration{}) {
+        // Giving up sooner would let `job restart -yes` stop that instance sooner, too.
+        if (group_->update && group_->update->healthy_deadline > kRestartStartLimit) {
             restart_.start_limit = group_->update->healthy_deadline;
         }
         restart_.awaited.clear();
