@@ -164,6 +164,33 @@ private:
         point_to_explanation(context_, evaluation["JobID"].text());
     }
 
+    /// Compares the evaluation's version of the job with the one registered at the index `later`.
+    Result<bool> was_only_scaled(Doc evaluation, std::int64_t later) {
+        const Query query{{"namespace", evaluation["Namespace"].text()}};
+        NL_TRY_OR(
+            const Value history,
+            api_.find({"job", evaluation["JobID"].text(), "versions"}, query),
+            "Error fetching job versions"
+        );
+        const auto without_counts = [&](std::int64_t index) {
+            Value::List out;
+            for (const Doc version : Doc(history)["Versions"].list()) {
+                if (version["JobModifyIndex"].integer() != index) {
+                    continue;
+                }
+                out.push_back(version["Meta"].value());
+                for (const Doc group : version["TaskGroups"].list()) {
+                    Value::Map fields = group.map();
+                    fields.erase("Count");
+                    out.emplace_back(std::move(fields));
+                }
+            }
+            return out;
+        };
+        const Value::List own = without_counts(evaluation["JobModifyIndex"].integer());
+        return !own.empty() && own == without_counts(later);
+    }
+
     /// An evaluation names the job's latest deployment even if its own version has none. Errors: a
     /// later version has replaced the registered one.
     Result<bool> is_own_deployment(Doc evaluation) {
@@ -180,6 +207,10 @@ private:
         );
         const std::int64_t deployed = Doc(deployment)["JobSpecModifyIndex"].integer();
         if (deployed > registered) {
+            NL_TRY(const bool is_scaled, was_only_scaled(evaluation, deployed));
+            if (is_scaled) {
+                return true;
+            }
             return failure(
                 "Version {} has replaced this one before it was deployed",
                 Doc(deployment)["JobVersion"].integer()

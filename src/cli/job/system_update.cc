@@ -96,8 +96,11 @@ Result<int> check_system_update(
         context.error("No node has room for these groups: {}", fmt::join(full_groups, ", "));
     } else if (has_reached_none) {
         context.error("No node runs version {}.", version);
+        const bool has_lost_nodes = std::ranges::any_of(Doc(allocs).list(), [&](Doc alloc) {
+            return is_kept_running(alloc) || alloc["JobVersion"].integer() == version - 1;
+        });
         // Nothing was taken away from a job whose nodes have yet to join.
-        if (Doc(allocs).list().empty()) {
+        if (!has_lost_nodes) {
             return 0;
         }
     } else {

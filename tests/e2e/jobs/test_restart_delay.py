@@ -86,3 +86,35 @@ def test_a_system_job_can_be_updated_before_its_nodes_join(agent):
     for version in "122":
         job = f'job "early" {{\n type = "system"\n datacenters = ["empty"]\n task "t" {{\n run = "sleep {version}00"\n }}\n}}\n'
         assert agent.cli("job", "run", "-", input=job, check=False).returncode == 0
+
+
+def test_a_system_job_that_has_left_its_nodes_can_be_edited(agent):
+    def run(version, datacenter):
+        job = f'job "moved" {{\n type = "system"\n datacenters = ["{datacenter}"]\n task "t" {{\n run = "sleep {version}00"\n driver = "raw_exec"\n }}\n}}\n'
+        return agent.cli("job", "run", "-", input=job, check=False).returncode
+
+    assert [run(1, "*"), run(2, "empty"), run(3, "empty")] == [0, 2, 0]
+
+
+@pytest.mark.parametrize("is_scaled", [True, False])
+def test_a_run_succeeds_if_only_scaling_overtakes_it(agent, is_scaled):
+    name = f"overtaken-{is_scaled}"
+
+    def run(version, *flags):
+        job = (f'job "{name}" {{\n update {{\n min_healthy_time = "100ms"\n }}\n'
+               f' task "t" {{\n run = "sleep {version}00"\n driver = "raw_exec"\n resources {{\n cpu = 20\n memory = 32\n }}\n }}\n}}\n')
+        return agent.cli("job", "run", *flags, "-", input=job, check=False).returncode
+
+    assert run(1) == 0
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        agent.cli("operator", "scheduler", "set-config", "-pause-eval-broker=true")
+        try:
+            overtaken = pool.submit(run, 2)
+            agent.api().wait("the second version", f"/v1/job/{name}", lambda job: job["Version"] == 1)
+            if is_scaled:
+                agent.cli("job", "scale", "-detach", name, "2")
+            else:
+                run(3, "-detach")
+        finally:
+            agent.cli("operator", "scheduler", "set-config", "-pause-eval-broker=false")
+        assert overtaken.result() == (0 if is_scaled else 1)
