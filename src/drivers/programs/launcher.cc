@@ -29,6 +29,8 @@ constexpr int kExitNotStarted = 125;
 constexpr int kExitNotExecutable = 126;
 constexpr int kExitNotFound = 127;
 constexpr timespec kOomPollInterval{1, 0};
+/// A writer such as that of `tee >(gzip > file)` ends only after its shell.
+constexpr int kLingerSecondsMax = 5;
 /// After these rounds, the supervisor kills what is left in the cgroup.
 constexpr int kKillRoundsMax = 200;
 constexpr timespec kKillRoundTimeout{0, 10'000'000};
@@ -145,6 +147,25 @@ void enter_directory() {
     }
 }
 
+/// Returns when no descendant is left, after kLingerSecondsMax, or when the task gets a signal.
+void await_descendants(const sigset_t& signals) {
+    alarm(kLingerSecondsMax);
+    for (int number = SIGCHLD; number == SIGCHLD; number = sigwaitinfo(&signals, nullptr)) {
+        pid_t ended = 0;
+        while ((ended = waitpid(-1, nullptr, WNOHANG)) > 0) {
+        }
+        if (ended < 0) {
+            return;
+        }
+    }
+    dprintf(
+        STDERR_FILENO,
+        "node %s kills the processes that outlived the command; to let them finish, end it with "
+        "`wait`\n",
+        setting(kNodeName)
+    );
+}
+
 /// Daemons become this process's children, so they are found even without a cgroup.
 void kill_descendants(const sigset_t& signals) {
     for (int round = 0; round < kKillRoundsMax; ++round) {
@@ -221,6 +242,9 @@ int launch(char** command, long (*count_oom_kills)(const char* path)) {
         enter(command);
     }
     const int status = supervise(child, all, count_oom_kills);
+    if (status == 0) {
+        await_descendants(all);
+    }
     kill_descendants(all);
     return status;
 }

@@ -33,8 +33,8 @@ inline constexpr const char* kCgroup = "NL_CGROUP";
 inline constexpr const char* kOomEvents = "NL_OOM_EVENTS";
 inline constexpr const char* kOomMark = "NL_OOM_MARK";
 
-/// Returns the command's wait status, once all of its processes have ended. `count_oom_kills`
-/// reads the file of kOomEvents.
+/// Returns the command's wait status, once all of its processes have ended or been killed.
+/// `count_oom_kills` reads the file of kOomEvents.
 int launch(char** command, long (*count_oom_kills)(const char* path));
 [[noreturn]] void enter(char** command);
 

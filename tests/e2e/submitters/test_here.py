@@ -86,6 +86,11 @@ def test_bad_input_gets_a_clear_error(agent, tmp_path):
     assert "requires -here" in submit(agent, "-each-line", "-", "true").stderr
 
 
+def test_a_writer_may_outlive_its_shell_briefly(agent, tmp_path):
+    done = here(agent, "--", "bash", "-c", "echo row | tee >(sleep 0.5; cat > copy) > all", cwd=tmp_path)
+    assert (tmp_path / "copy").read_text() == "row\n" and "outlived" not in done.stderr
+
+
 def test_ctrl_c_stops_the_job(agent, tmp_path):
     waiting = start(agent, "-here", "-wait", "setsid sleep 1000 & echo $!; wait", cwd=tmp_path)
     daemon = int(waiting.stdout.readline())
@@ -117,7 +122,7 @@ def test_an_unprivileged_agent_runs_only_its_own_users_commands():
         assert "has UID 65534, but you have UID 0" in here(agent, "true", code=1).stderr
         done = subprocess.run([cluster.binary, "job", "submit", "-address", "http://" + agent.addresses()["http"], "-here", "-wait",
                                "id -u; nproc; setsid sleep 1000 & echo $!"], capture_output=True, text=True, timeout=DEADLINE, check=False)
-        assert "cores, memory, GPUs" in done.stderr
+        assert "cores, memory, GPUs" in done.stderr and "outlived the command" in done.stderr
         uid, cores, daemon = done.stdout.split()
         assert (uid, cores) == ("65534", "1") and not Path(f"/proc/{daemon}").exists()
 
