@@ -3,6 +3,7 @@
 #include "cli/submit/download_record.h"
 #include "cli/submit/submitted_files.h"
 #include "crypto/hash.h"
+#include "drivers/files/file_times.h"
 #include "drivers/outputs/output_files.h"
 #include "io/files.h"
 #include "io/unique_fd.h"
@@ -73,7 +74,7 @@ Result<std::string> move_to_new_name(
 }  // namespace
 
 ResultFiles::ResultFiles(const Context& context, std::string directory)
-    : context_(context), directory_(std::move(directory)) {
+    : context_(context), directory_(std::move(directory)), started_(context.env().now()) {
     if (const std::string cache = user_cache_directory(context.env()); !cache.empty()) {
         record_path_ = cache + "/downloads";
     }
@@ -155,8 +156,11 @@ Result<void> ResultFiles::prepare(
             }
             NL_TRY_VOID(save(path));
         }
-        if (present != checksum && context_.flags().given("attach")) {
-            // Since the job ended, `make` may have built something newer from the replaced file.
+        struct stat file{};
+        const bool is_backdated =
+            ::stat(result.c_str(), &file) == 0 && drivers::modification_time(file) < started_;
+        if (present != checksum && is_backdated) {
+            // Since that time, `make` may have built something from the replaced file.
             ::utimensat(AT_FDCWD, result.c_str(), nullptr, 0);
         }
     }

@@ -34,6 +34,7 @@ private:
 
     const Context& context_;
     const std::string directory_;
+    const WallTime started_;
     /// Empty if the user has no cache directory.
     std::string record_path_;
     /// A hash of each path and checksum that a download wrote.

@@ -97,6 +97,13 @@ def test_a_late_download_is_not_older_than_what_was_built_from_the_last_result(a
     assert (tmp_path / "out").stat().st_mtime_ns >= (tmp_path / "report").stat().st_mtime_ns
 
 
+def test_a_changed_result_is_not_older_than_what_was_built_from_the_last_one(agent, tmp_path):
+    for year in (2020, 2021):
+        (tmp_path / "report").touch()
+        run(agent, tmp_path, "-collect", "out", f"echo {year} > out; touch -d {year}-06-01 out")
+    assert (tmp_path / "out").stat().st_mtime_ns >= (tmp_path / "report").stat().st_mtime_ns
+
+
 def test_a_file_from_1970_can_be_put_into_a_zip_file(agent, tmp_path):
     write(tmp_path, {"old": "text"})
     os.utime(tmp_path / "old", (1, 1))
