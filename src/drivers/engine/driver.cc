@@ -302,7 +302,7 @@ void EngineDriver::stats(const client::TaskId& id, Ticket ticket) {
 void EngineDriver::collect() {
     workers_.post([this] {
         images_.collect(io::now());
-        images_.remove_spare(false, stop_);
+        images_.remove_spare(Images::Occasion::Timer, stop_);
         reap_threads(false);
     });
     loop_.run_at(io::now() + kCollectInterval, [this] { collect(); });

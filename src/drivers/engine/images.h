@@ -50,9 +50,11 @@ public:
     /// Records which of the images with a private tag the cluster's jobs need. Each entry of `needed`
     /// is an image ID. The others are spare until a task starts with them.
     void note_needed(const std::vector<std::string>& needed);
-    /// Removes the private tags of spare images, oldest first, while the engine's disk is low. If
-    /// `is_requested`, it also removes those of images that their registry still has.
-    void remove_spare(bool is_requested, const EngineCancel& stop);
+    enum class Occasion : unsigned char { Timer, Deployment, Collection };
+    /// Removes the private tags of spare images, oldest first, while the engine's disk is low. The
+    /// timer removes only images that their registry still has, because the disk may recover. A
+    /// collection removes those from any disk.
+    void remove_spare(Occasion occasion, const EngineCancel& stop);
 
 private:
     struct Pull {
@@ -95,6 +97,8 @@ private:
     std::map<std::string, Instant> unused_since_;
     /// Whether a job needs an image with a private tag. It has no entry if the servers have not said.
     std::map<std::string, bool> is_needed_;
+    /// The spare images for which the timer has already asked a registry.
+    std::set<std::string> probed_;
 };
 
 }  // namespace nl::drivers

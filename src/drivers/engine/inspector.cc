@@ -117,7 +117,10 @@ Result<Value> EngineInspector::answer(const Value& query) {
     Value::Map out;
     if (value_at(query, {"NeededImages"}) != nullptr) {
         images_.note_needed(text_list_at(query, {"NeededImages"}));
-        images_.remove_spare(flag_at(query, {"CollectImages"}), stop_);
+        const bool collects = flag_at(query, {"CollectImages"});
+        images_.remove_spare(
+            collects ? Images::Occasion::Collection : Images::Occasion::Deployment, stop_
+        );
     }
     // A pull that is reported as done must have its image in the same answer.
     NL_TRY(out["Pulls"], pulls(query));

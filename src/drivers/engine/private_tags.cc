@@ -169,12 +169,15 @@ void Images::note_needed(const std::vector<std::string>& needed) {
     }
 }
 
-void Images::remove_spare(bool is_requested, const EngineCancel& stop) {
+void Images::remove_spare(Occasion occasion, const EngineCancel& stop) {
+    const bool is_requested = occasion == Occasion::Collection;
+    const bool is_timer = occasion == Occasion::Timer;
     std::vector<SpareImage> spares;
     {
         const std::scoped_lock lock(mutex_);
+        std::erase_if(probed_, [this](const std::string& id) { return !is_spare(id); });
         for (const auto& [id, since] : unused_since_) {
-            if (is_spare(id)) {
+            if (is_spare(id) && !(is_timer && probed_.contains(id))) {
                 spares.push_back({id, private_tag_of(id), since});
             }
         }
@@ -214,9 +217,15 @@ void Images::remove_spare(bool is_requested, const EngineCancel& stop) {
         return response && response->status == 200;
     };
     for (const SpareImage& one : spares) {
-        const bool may_go = is_low() || (is_requested && is_in_registry(one));
+        if (!is_requested && !is_low()) {
+            break;
+        }
+        const bool may_go = (!is_timer && is_low()) || is_in_registry(one);
         // The lock keeps a task from starting with the image while it is being removed.
         const std::scoped_lock lock(mutex_);
+        if (is_timer) {
+            probed_.insert(one.id);
+        }
         if (!may_go || !is_spare(one.id) || !remove(one.id, one.tag)) {
             continue;
         }
