@@ -11,6 +11,8 @@ from engines import current_docker
 from harness import until
 from private_network import long_test
 
+CONTAINERD = "/var/lib/containerd"
+
 pytestmark = [long_test, pytest.mark.skipif(not shutil.which("docker-registry"), reason="docker-registry is not installed")]
 
 
@@ -58,6 +60,26 @@ def test_a_collection_removes_only_images_that_no_job_needs_and_a_registry_has(w
     tags = host.docker("images", "--format", "{{.Repository}}:{{.Tag}}")
     assert {edition for edition, image in ids.items() if image[7:19] in tags} == {"built", "release", "previous", "current"}
     assert "mine:1" in tags and name in tags
+
+
+def test_a_low_disk_alone_removes_only_images_that_a_registry_has(world, tmp_path, request):
+    server, host = world
+    registry, ids = start_registry(host, tmp_path, request), {}
+    name = f"{registry.address}/team/app:stable"
+    project = write(tmp_path / "low", {"compose.yaml": json.dumps({"services": {"web": {"image": name, "restart": "always"}}})})
+    for edition in ("built here", "pushed", "one", "two", "three"):
+        if edition == "built here":
+            host.make_image(name, edition)
+        else:
+            push(host, registry, edition, "exec serve")
+            host.docker("pull", name)
+        ids[edition] = host.docker("inspect", "-f", "{{.Id}}", name).strip()[7:19]
+        host.deploy(project)
+    # The node also watches the system containerd's directory, which this engine does not use.
+    host.machine.run("sh", "-c", f"mkdir -p {CONTAINERD} && mount -t tmpfs -o size=1M none {CONTAINERD} && fallocate -l 1M {CONTAINERD}/ballast")
+    request.addfinalizer(lambda: host.machine.run("umount", CONTAINERD))
+    until("the pushed image to go", lambda: ids["pushed"] not in host.docker("images", "--format", "{{.Tag}}"), 90)
+    assert ids["built here"] in host.docker("images", "--format", "{{.Tag}}")
 
 
 def test_only_the_job_whose_login_pulled_an_image_starts_without_the_registry(world, tmp_path, request):
