@@ -48,14 +48,18 @@ bool has_crashed_soon(const ValueChange& change, const HealthRule& rule, const T
     return began >= change.written_at && began - change.written_at < rule.deadline;
 }
 
-/// Returns true if the task waited for a template, and first started after the write.
+/// Returns true if the task first started after the write.
 bool was_released_by_write(const ValueChange& change, const Task& task) {
     const auto start = std::ranges::find(task.events, Event::Kind::Started, &Event::kind);
     const auto count_before = [&](Event::Kind kind) {
         return std::ranges::count(task.events.begin(), start, kind, &Event::kind);
     };
-    return start != task.events.end() && is_after_write(change, start->time) &&
-           count_before(Event::Kind::Template) > 0 && count_before(Event::Kind::Terminated) == 0;
+    if (start == task.events.end() || count_before(Event::Kind::Terminated) > 0) {
+        return false;
+    }
+    // A node reports a waiting template only after some seconds, and a script is faster than that.
+    return count_before(Event::Kind::Template) > 0 ? is_after_write(change, start->time)
+                                                   : start->time >= change.written_at;
 }
 
 }  // namespace
