@@ -157,7 +157,8 @@ class Judge:
         self.note(f"  exit {process.returncode}" + "".join(f"\n         {line[:250]}" for line in shown))
         self.commands.append({"words": shlex.join(words)[:80], "code": process.returncode, "seconds": time.time() - timer.start})
         assert not is_late, f"`{shlex.join(words)}` did not end"
-        self.accept_announced_loss(output, timer.start)
+        # A restore may begin while its database is still stopping, and with -time it must drop those last rows too.
+        self.accept_announced_loss(output, time.time() if "-time" in words else timer.start)
         return subprocess.CompletedProcess(words, process.returncode, output)
 
     def must(self, *words, **options):
