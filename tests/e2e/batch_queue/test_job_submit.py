@@ -245,13 +245,16 @@ def test_a_shared_upload_outlasts_the_agent_and_a_reboot(tmp_path):
         agent.cli("job", "run", "-detach", "-", input=re.sub(r"attempts = 0", 'attempts = 1\ndelay = "1s"', text, count=1))
         root = Path(agent.data_dir, "alloc")
         until("the item to start", lambda: any(one.read_text() for one in root.glob("*/run/local/a.in")))
+        # The runtime writes the PID file only after the command has started.
+        job = re.search(r'job "(.*)"', text)[1]
+        agent.api().wait_allocs(job, lambda found: found[0]["ClientStatus"] == "running")
         (pid,) = Path(agent.data_dir).glob("client/**/bundles/*/pid")
         agent.kill()
         os.kill(int(pid.read_text()), signal.SIGKILL)
         subprocess.run(["umount", "--lazy", *root.glob("*/run/local"), *root.glob("*/run/secrets"), root / ".secrets"], check=True)
         (next(root.glob("*/alloc")) / "go").touch()
         agent.start()
-        done = submit(agent, "-attach", re.search(r'job "(.*)"', text)[1], cwd=tmp_path)
+        done = submit(agent, "-attach", job, cwd=tmp_path)
         assert done.returncode == 0 and (tmp_path / "result").read_text().split() == ["2", str(1 << 20)], done.stderr
         until("the unused upload to be deleted", lambda: not any(root.glob(".uploads/*")), DEADLINE + 45)
 
