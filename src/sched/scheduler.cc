@@ -13,6 +13,7 @@
 #include "sched/turn.h"
 #include "state/features.h"
 #include "state/queries/items.h"
+#include "state/queries/job_allocs.h"
 #include "state/queries/region_jobs.h"
 
 #include <fmt/format.h>
@@ -112,19 +113,6 @@ std::vector<const model::Job*> older_versions_placed(
     return out;
 }
 
-/// Returns true for an item of this version that completed at its first attempt, and that nothing
-/// refers to. Only its index still matters.
-bool is_settled_item(const state::AllocView& alloc, const model::Job& job) {
-    if (alloc.client_status() != model::AllocClientStatus::Complete ||
-        alloc.desired_status() != model::AllocDesiredStatus::Run ||
-        state::version_of_job(alloc.job()) != state::version_of_job(job)) {
-        return false;
-    }
-    const state::AllocDetails& details = alloc.details();
-    return details.previous_allocation.is_nil() && details.next_allocation.is_nil() &&
-           !details.desired_transition.force_reschedule.value_or(false);
-}
-
 /// Returns 0 if the group's own `max_parallel` applies.
 std::int64_t default_item_limit(
     const state::Snapshot& snapshot, const model::Job& job, std::span<const ExistingAlloc> allocs
@@ -166,19 +154,20 @@ CountPass run_count_pass(
     const model::RunStep* array = is_array ? steps.find(*job, job->task_groups[0].name) : nullptr;
     const bool skips_settled = array != nullptr && array->since == Index{};
     std::vector<std::uint32_t> settled;
-    auto allocs = existing_allocs(
-        in.snapshot,
-        in.eval.namespace_,
-        in.eval.job_id,
-        in.now,
-        [&](const state::AllocView& alloc) {
-            if (skips_settled && is_settled_item(alloc, *job)) {
-                settled.push_back(alloc.name_index());
-                return false;
+    auto allocs = existing_allocs(in.snapshot, in.now, [&](const state::AllocVisitor& add) {
+        const auto add_if_needed = [&](const state::AllocView& alloc) {
+            if (!is_sparse || !alloc.client_terminal() || running.contains(alloc.task_group())) {
+                add(alloc);
             }
-            return !is_sparse || !alloc.client_terminal() || running.contains(alloc.task_group());
+        };
+        if (skips_settled) {
+            settled = state::visit_unsettled_allocs(in.snapshot, *job, add_if_needed);
+        } else {
+            state::visit_allocs_of_job(
+                in.snapshot, in.eval.namespace_, in.eval.job_id, add_if_needed
+            );
         }
-    );
+    });
     apply_moves(in.eval.moves, deployment, allocs);
     std::optional<Placer> placer;
     if (placing) {

@@ -18,6 +18,7 @@
 #include "model/runs/run.h"
 #include "model/sentinel_policy.h"
 #include "model/service_registration.h"
+#include "state/array_indexes.h"
 #include "state/columns.h"
 #include "state/containers/table.h"
 #include "state/effects.h"
@@ -149,6 +150,12 @@ struct AllocByNode {
         return a.node->id == b.node->id;
     }
 };
+/// Those that hold ports, cores or devices: a few, however many have ended on the node.
+struct AssignedAllocByNode : AllocByNode {
+    static bool has(const AllocRow& row) {
+        return AllocView(row).holds_resources() && AllocView(row).own_resources() != nullptr;
+    }
+};
 struct AllocByEval {
     using Key = OwnedKey;
     static Key key(const AllocRow& row) { return Key::of(row.origin->eval_id, row.id); }
@@ -164,8 +171,16 @@ struct AllocByDeployment {
         return a.origin->deployment_id == b.origin->deployment_id;
     }
 };
-using AllocTable =
-    Table<AllocRow, AllocById, AllocByJob, AllocByNode, AllocByEval, AllocByDeployment>;
+using AllocTable = Table<
+    AllocRow,
+    AllocById,
+    AllocByJob,
+    AllocByNode,
+    AssignedAllocByNode,
+    AllocByEval,
+    AllocByDeployment,
+    ArrayItemByName,
+    ArrayItemByVersion>;
 
 using DeploymentById = ById<model::Deployment, &model::Deployment::id>;
 using DeploymentByJob = ByJob<model::Deployment>;

@@ -276,9 +276,8 @@ void Placer::take_back(const ExistingAlloc& alloc) {
 NodeUse Placer::make_use(std::uint32_t position, std::span<const Uuid> without) const {
     const model::Node& node = candidates_.node(position);
     NodeUse use(node);
-    for (const state::AllocView alloc : state::resource_holders(snapshot_, node.id)) {
-        if (alloc.own_resources() != nullptr &&
-            !released_.contains(alloc.id()) &&
+    for (const state::AllocView alloc : state::assigned_allocs(snapshot_, node.id)) {
+        if (!released_.contains(alloc.id()) &&
             std::ranges::find(without, alloc.id()) == without.end()) {
             use.add(*alloc.own_resources());
         }

@@ -16,6 +16,7 @@
 #include "sched/place/rank.h"
 #include "sched/reconcile/reconcile.h"
 #include "sched/scheduler.h"
+#include "state/queries/job_allocs.h"
 #include "state/snapshot.h"
 
 #include <cstdint>
@@ -269,14 +270,15 @@ private:
     std::optional<std::set<Uuid>> not_distinct_;
 };
 
-/// Allocations of the job as the reconciler sees them; all if `matters` is empty. Valid while the
-/// snapshot lives.
+/// Allocations of the job as the reconciler sees them. Valid while the snapshot lives.
+std::vector<ExistingAlloc> existing_allocs(
+    const state::Snapshot& snapshot, std::string_view ns, std::string_view job_id, WallTime now
+);
+/// The same for the allocations that `select` passes to its visitor.
 std::vector<ExistingAlloc> existing_allocs(
     const state::Snapshot& snapshot,
-    std::string_view ns,
-    std::string_view job_id,
     WallTime now,
-    const std::function<bool(const state::AllocView&)>& matters = {}
+    const std::function<void(const state::AllocVisitor&)>& select
 );
 
 }  // namespace nl::sched

@@ -142,20 +142,23 @@ void fill(
 }  // namespace
 
 std::vector<ExistingAlloc> existing_allocs(
+    const state::Snapshot& snapshot, std::string_view ns, std::string_view job_id, WallTime now
+) {
+    return existing_allocs(snapshot, now, [&](const state::AllocVisitor& add) {
+        state::visit_allocs_of_job(snapshot, ns, job_id, add);
+    });
+}
+
+std::vector<ExistingAlloc> existing_allocs(
     const state::Snapshot& snapshot,
-    std::string_view ns,
-    std::string_view job_id,
     WallTime now,
-    const std::function<bool(const state::AllocView&)>& matters
+    const std::function<void(const state::AllocVisitor&)>& select
 ) {
     std::vector<ExistingAlloc> out;
     bool some_came_back = false;
     std::map<std::pair<std::string_view, model::ReplacementOwner>, std::optional<std::int64_t>>
         rooms;
-    state::visit_allocs_of_job(snapshot, ns, job_id, [&](const state::AllocView& view) {
-        if (matters && !matters(view)) {
-            return;
-        }
+    select([&](const state::AllocView& view) {
         ExistingAlloc& alloc = out.emplace_back();
         fill(alloc, snapshot, view, now);
         if (alloc.migrate && is_planned_disruption(snapshot, view, now)) {

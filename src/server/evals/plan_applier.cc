@@ -336,9 +336,8 @@ struct PlanApplier::NodeCheck {
     sched::NodeUse& names() {
         if (!known) {
             known.emplace(*state.node_at(slot));
-            for (const state::AllocView alloc : state::resource_holders(state, node_id)) {
-                if (alloc.own_resources() != nullptr &&
-                    !stopped.contains(alloc.id())) {
+            for (const state::AllocView alloc : state::assigned_allocs(state, node_id)) {
+                if (!stopped.contains(alloc.id())) {
                     known->add(*alloc.own_resources());
                 }
             }

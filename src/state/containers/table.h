@@ -70,6 +70,20 @@ public:
             &slots_, tree<I>().lower_bound(from.probe()), tree<I>().upper_bound(to.probe())
         );
     }
+    /// Calls `visit` with each entry whose key has these upper 32 bits in its prefix. It reads no
+    /// rows.
+    template <class I, class Visit>
+    void visit_entries(std::uint32_t high, const Visit& visit) const {
+        // Every row with this prefix comes after the probe.
+        const Probe first{std::uint64_t{high} << 32, [](const void*, Slot) { return 1; }, nullptr};
+        for (Cursor at = tree<I>().lower_bound(first); !at.at_end(); at.next()) {
+            const Entry& entry = at.entry();
+            if (entry.high != high) {
+                return;
+            }
+            visit(entry);
+        }
+    }
     /// The rows between `low` and `high` that have the owner both keys name.
     template <class I, class Owns>
     Range<Row> owned(const typename I::Key& low, const typename I::Key& high, const Owns& owns)
