@@ -263,7 +263,9 @@ std::size_t Reconciler::place_missing(GroupPass& pass, std::size_t limit) {
         }
     }
     for (std::uint32_t index = 0; limit > 0 && pass.places.vacant() > 0; ++index) {
-        fill(index);
+        if (!pass.places.names.contains(index)) {
+            fill(index);
+        }
     }
     return limit;
 }

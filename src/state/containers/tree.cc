@@ -281,7 +281,9 @@ void Cursor::descend_first() {
 void Cursor::next() {
     NL_ASSERT(!at_end());
     const std::uint32_t bottom = depth_;
-    ++steps_[depth_ - 1].position;
+    if (++steps_[depth_ - 1].position < count()) {
+        return;
+    }
     while (depth_ > 1 && steps_[depth_ - 1].position >= count()) {
         --depth_;
         ++steps_[depth_ - 1].position;
