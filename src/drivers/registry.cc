@@ -81,6 +81,7 @@ Result<void> Registry::add_drivers() {
     for (AddDriver* add : kDrivers) {
         NL_TRY_VOID(add(setup));
     }
+    supervised_->start_events();
     for (const auto& driver : all_) {
         if (setup.allows(driver->name())) {
             drivers_.emplace(driver->name(), driver.get());

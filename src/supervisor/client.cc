@@ -77,11 +77,19 @@ Result<std::unique_ptr<SupervisorClient>> SupervisorClient::open(
     if (replaced) {
         client->restart([](Result<void>) {});
     }
-    client->reader_ = std::thread([raw = client.get()] { raw->read_loop(); });
     return client;
 }
 
 SupervisorClient::~SupervisorClient() {
+    close();
+    ::close(stop_fd_);
+}
+
+void SupervisorClient::start_reading() {
+    reader_ = std::thread([this] { read_loop(); });
+}
+
+void SupervisorClient::close() {
     stopping_ = true;
     const std::uint64_t one = 1;
     const ssize_t ignored = write(stop_fd_, &one, sizeof one);
@@ -89,10 +97,13 @@ SupervisorClient::~SupervisorClient() {
     if (reader_.joinable()) {
         reader_.join();
     }
+    // The handlers are destroyed outside the lock, while what they refer to still exists.
+    std::map<std::uint64_t, Pending> unanswered;
+    const std::scoped_lock lock(mutex_);
+    unanswered.swap(pending_);
     if (fd_ >= 0) {
-        close(fd_);
+        ::close(std::exchange(fd_, -1));
     }
-    close(stop_fd_);
 }
 
 void SupervisorClient::attach(int fd) {
@@ -251,7 +262,7 @@ void SupervisorClient::read_loop() {
         }
         if (!read_some(buffer)) {
             const std::scoped_lock lock(mutex_);
-            close(fd_);
+            ::close(fd_);
             fd_ = -1;
         }
     }

@@ -31,13 +31,17 @@ public:
     using OnList = std::function<void(Result<std::vector<TaskInfo>>)>;
 
     /// Writes and starts the programs if needed, and connects. `on_exit` is called on the reader's
-    /// thread, from before `open` returns.
+    /// thread, which `start_reading` starts.
     static Result<std::unique_ptr<SupervisorClient>> open(std::string directory, OnExit on_exit);
     SupervisorClient(const SupervisorClient&) = delete;
     SupervisorClient& operator=(const SupervisorClient&) = delete;
-    /// Leaves the supervisor and its tasks running. Handlers of unanswered requests are dropped,
-    /// not called.
     ~SupervisorClient();
+
+    /// No handler is called before this, so the owner can first set up what its handlers use.
+    void start_reading();
+    /// Waits for the running handler, and leaves the supervisor and its tasks running. Handlers of
+    /// unanswered and later requests are not called.
+    void close();
 
     /// Answers once the command is executing. Errors: NotFound (no such command or directory),
     /// PermissionDenied, InvalidArgument, Unavailable.

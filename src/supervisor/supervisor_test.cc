@@ -105,6 +105,7 @@ protected:
         });
         ASSERT_TRUE(opened.has_value()) << opened.error().message;
         client_ = std::move(*opened);
+        client_->start_reading();
     }
     /// The agent is gone, as after kill -9: nothing is said to the supervisor.
     void drop_agent() {
@@ -523,6 +524,7 @@ TEST_F(SupervisorTest, WhatANodeThatIsGoneLeftInMemoryIsTakenAway) {
     const std::string other = dir_ + "/other";
     auto node = SupervisorClient::open(other, [](const ExitInfo&) {});
     ASSERT_TRUE(node.has_value()) << node.error().message;
+    (*node)->start_reading();
     Box<Result<TaskInfo>> started;
     (*node)->spawn(shell("a", "exec sleep 1000"), [&](Result<TaskInfo> result) {
         started.put(std::move(result));

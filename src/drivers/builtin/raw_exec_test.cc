@@ -71,6 +71,7 @@ protected:
         };
         options.denied_env = default_denied_env();
         driver_ = std::make_unique<RawExec>(std::move(options), *tasks_);
+        tasks_->start_events();
     }
     client::TaskSpec shell(const std::string& script, std::uint64_t attempt = 1) const {
         client::TaskSpec spec;
@@ -239,6 +240,34 @@ TEST_F(RawExecTest, HelpersThatWereEndedAreGone) {
     driver_.reset();
     tasks_.reset();
     open();
+}
+
+TEST_F(RawExecTest, ClosesAndOpensWhileScriptChecksExit) {
+    constexpr int kRounds = 30;
+    constexpr int kChecks = 20;
+    supervisor::SpawnSpec check;
+    check.path = "/bin/true";
+    check.argv = {"true"};
+    for (int round = 0; round < kRounds; ++round) {
+        std::promise<bool> last_started;
+        for (int i = 1; i <= kChecks; ++i) {
+            check.id = fmt::format("task//{}-{}", round, i);
+            tasks_->client().spawn(check, [&, i](const auto& started) {
+                if (i == kChecks) {
+                    last_started.set_value(started.has_value());
+                }
+            });
+        }
+        ASSERT_TRUE(last_started.get_future().get());
+        // The second time, the supervisor is repeating the exits that were not acknowledged.
+        for (int restart = 0; restart < 2; ++restart) {
+            tasks_->close();
+            driver_.reset();
+            open();
+        }
+    }
+    driver_->start(shell("exit 3"), Ticket(1));
+    EXPECT_TRUE(wait_for<client::Exited>().has_value());
 }
 
 TEST_F(RawExecTest, StatisticsCoverTheWholeTask) {

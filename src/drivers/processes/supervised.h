@@ -33,8 +33,11 @@ public:
         /// For statistics: the speed of a core.
         double core_mhz{1000};
     };
-    /// Starts or finds the supervisor. `sink` may be called before this returns.
+    /// Starts or finds the supervisor.
     static Result<std::unique_ptr<Supervised>> open(Options options, EventSink sink);
+    /// Starts to deliver replies and exits, first those from while the agent was down. Every driver
+    /// must have added its exit note by now.
+    void start_events() { client_->start_reading(); }
 
     /// Called once the process executes; answers whether what it stands for has started. The
     /// instance counts as started only then, and its end is told after that.
@@ -65,7 +68,7 @@ public:
     /// Without an event: `done` comes on the supervisor client's thread.
     void destroy(const client::TaskId& id, std::function<void(Result<void>)> done);
     /// Adds what only a driver knows to an end; it is shown the ends of all drivers' tasks, until
-    /// `close`. Added before anything runs.
+    /// `close`. Added before `start_events`.
     using ExitNote = std::function<void(const client::TaskId&, client::ExitResult&)>;
     void add_exit_note(ExitNote note);
     /// Whether it has not ended, as far as was told.
@@ -78,7 +81,7 @@ public:
     void destroy_all_but(std::set<std::string> known);
 
     /// Ends the client's thread: nothing is called back afterwards. Tasks run on.
-    void close() { client_.reset(); }
+    void close() { client_->close(); }
 
     /// The cores that the instance begins on, "" for no word of them. `start` asks itself unless
     /// the spec has control groups of its own.

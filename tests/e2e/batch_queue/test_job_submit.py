@@ -10,7 +10,8 @@ import zipfile
 from pathlib import Path
 
 import pytest
-from harness import BINARY, DEADLINE, ROOT, Cluster, until
+from driver_support import running
+from harness import BINARY, DEADLINE, ROOT, Cluster, command_of, processes_in, until
 from manual_pages import INSTALLED, run_script
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the exec driver needs root")
@@ -199,6 +200,24 @@ def test_mistakes_are_explained(agent, tmp_path, arguments, code, message):
 def test_a_memory_kill_in_a_pipeline_fails_the_item(agent):
     done = submit(agent, "-wait", "-memory", "32M", "head -c 200M /dev/zero | tail | wc -c")
     assert done.returncode == 137 and "out of memory" in done.stderr
+
+
+def test_a_memory_kill_while_the_agent_is_down_fails_the_item():
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        agent.cli("job", "submit", "-memory", "32M", "mkfifo /alloc/gate; cat /alloc/gate; head -c 200M /dev/zero | tail | wc -c")
+        [job] = agent.api().get("/v1/jobs")
+        alloc = running(agent, job["ID"])["ID"]
+        gate = Path(agent.data_dir, "alloc", alloc, "alloc", "gate")
+        until("the item to wait", gate.exists)
+        agent.terminate()
+        gate.write_text("")
+        until("the item to exit", lambda: not any(alloc in command_of(pid) for pid in processes_in(agent.data_dir)))
+        agent.start()
+        [item] = agent.api().wait_allocs(job["ID"], lambda allocs: [one for one in allocs if one["ClientStatus"] in ("complete", "failed")])
+        [task] = item["TaskStates"].values()
+        assert item["ClientStatus"] == "failed"
+        assert [event["Details"]["oom_killed"] for event in task["Events"] if event["Type"] == "Terminated"] == ["true"]
 
 
 def test_resuming_replaces_a_local_result_of_the_same_size(agent, tmp_path):
