@@ -27,6 +27,8 @@ CRASHES = (signal.SIGABRT, signal.SIGSEGV, signal.SIGBUS, signal.SIGFPE, signal.
 ABORT = "NOMAD_LITE_ABORT_ON_INTERNAL_ERROR"
 os.environ[ABORT] = "1"
 BUG_REPORT = re.compile(r"nomad-lite crashed: |nomad-lite: assertion failed|internal error in \w+, please report")
+# These releases dereference a null pointer if a command beside a task exits while the agent stops.
+RELEASES_THAT_CRASH_ON_STOP = ("369ca91", "4eca195", "3e21768", "c9a159a", "6f2c3d3", "fa9d3bb", "16e6ff0")
 POLL = 0.02  # between looks at things that have no index: a file that appears, a process that ends
 POLL_MAX = 0.2  # A long wait backs off to this interval, which leaves the CPU to the programs under test.
 
@@ -159,6 +161,8 @@ class Api:
 class Process:
     """One nomad-lite process; its output is kept in a file."""
 
+    known_crashes = ()  # Each has the process ID and the range of the log of an earlier release that crashed while it stopped.
+
     def __init__(self, arguments, folder, name, binary=None):
         self.arguments = [binary or BINARY, *arguments]
         self.log_path = os.path.join(folder, name + ".log")
@@ -182,9 +186,23 @@ class Process:
         self.popen.wait()
 
     def terminate(self, deadline=DEADLINE):
+        may_crash = self.alive() and self.popen.args[0] in map(earlier_release, RELEASES_THAT_CRASH_ON_STOP)
+        logged = len(self.log()) if may_crash else 0
         if self.alive():
             self.popen.send_signal(signal.SIGTERM)
-        return self.popen.wait(timeout=deadline)
+        if self.popen.wait(timeout=deadline) == -signal.SIGSEGV and may_crash:
+            self.known_crashes += ((self.popen.pid, range(logged, len(self.log()))),)
+        return self.popen.returncode
+
+    def bug(self):
+        """Describes the crash or the internal error of a process that has ended, or returns None."""
+        if -self.popen.returncode in CRASHES and self.popen.pid not in dict(self.known_crashes):
+            return f"ended by signal {-self.popen.returncode}:\n{self.log()[-3000:]}"
+        # The test may have restarted the agent since.
+        for report in BUG_REPORT.finditer(self.log() if ABORT in os.environ else ""):
+            if not any(report.start() in part for _, part in self.known_crashes):
+                return f"reported a bug:\n{report.string[report.start():][:3000]}"
+        return None
 
 
 def ports_to_try():
@@ -303,11 +321,9 @@ class Cluster:
         for process in self.clients + self.servers:
             if kind is not None:
                 process.kill()
-            if -process.terminate() in CRASHES:
-                crashed.append(f"{process.name} ended by signal {-process.popen.returncode}:\n{process.log()[-3000:]}")
-            elif ABORT in os.environ and (report := BUG_REPORT.search(process.log())):
-                # The test may have restarted the agent since.
-                crashed.append(f"{process.name} reported a bug:\n{process.log()[report.start():][:3000]}")
+            process.terminate()
+            if bug := process.bug():
+                crashed.append(f"{process.name} {bug}")
         stop_leftovers(self.folder)
         remove_leftovers_of_allocations(self.folder)
         shutil.rmtree(self.folder, ignore_errors=True)

@@ -8,7 +8,7 @@ import signal
 
 import pytest
 from driver_support import events, job, run, running, wait_ready
-from harness import CRASHES, DEADLINE, SLOWDOWN, ApiError, Cluster, until
+from harness import CRASHES, DEADLINE, SLOWDOWN, ApiError, Cluster, Process, until
 
 FAULT = "NOMAD_LITE_INJECT_FAULT"
 
@@ -222,3 +222,21 @@ def test_uptime_is_that_of_the_agent():
         with open(f"/proc/{agent.popen.pid}/stat", encoding="utf-8") as stat, open("/proc/uptime", encoding="utf-8") as machine:
             age = float(machine.read().split()[0]) - int(stat.read().rsplit(")", 1)[1].split()[19]) / os.sysconf("SC_CLK_TCK")
         assert 0 <= uptime <= age + 1
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize(("release", "is_stopping", "is_bug"), [("16e6ff0", True, False), ("16e6ff0", False, True), ("current", True, True)])
+def test_the_harness_tolerates_only_an_earlier_releases_crash_on_stop(monkeypatch, tmp_path, release, is_stopping, is_bug, restarts):
+    monkeypatch.setenv("NL_OLD_BINARY", str(tmp_path / "16e6ff0"))
+    (tmp_path / release).symlink_to("/bin/sh")
+    script = "ulimit -c 0; trap 'echo nomad-lite crashed: SIGSEGV; kill -SEGV $$' TERM USR1; echo ready; while :; do :; done"
+    process = Process(["-c", script], tmp_path, "agent", str(tmp_path / release))
+    until("the signal handler", process.log)
+    if not is_stopping:
+        process.popen.send_signal(signal.SIGUSR1)
+        process.popen.wait(timeout=DEADLINE)
+    assert process.terminate() == -signal.SIGSEGV
+    if restarts:
+        process.start()
+        process.kill()
+    assert bool(process.bug()) == is_bug
