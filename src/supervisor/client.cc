@@ -75,7 +75,9 @@ Result<std::unique_ptr<SupervisorClient>> SupervisorClient::open(
     );
     client->attach(fd);
     if (replaced) {
-        client->restart([](Result<void>) {});
+        // This is sent only once. The supervisor exits without waiting for room for its reply, so
+        // repeating it after a reconnect could restart the supervisor forever.
+        send_all(fd, make_frame(Kind::Restart, client->next_id_++, Words{}.encode()));
     }
     return client;
 }
@@ -227,9 +229,6 @@ void SupervisorClient::list(OnList done) {
     );
 }
 
-void SupervisorClient::restart(OnDone done) {
-    request_done(Kind::Restart, Words{}, std::move(done));
-}
 void SupervisorClient::interrupt(OnDone done) {
     request_done(Kind::Interrupt, Words{}, std::move(done));
 }

@@ -55,8 +55,6 @@ public:
     /// The end was written down: it need not be told again.
     void acknowledge(const std::string& id);
     void list(OnList done);
-    /// Replaces the supervisor's program by the one on disk; tasks go on.
-    void restart(OnDone done);
     /// Ends supervisor and guardian; fails while a task runs.
     void shutdown(OnDone done);
     /// Stops the tasks that have a kill signal, for a shutdown. Fails while one of them runs.

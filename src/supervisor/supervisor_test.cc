@@ -520,6 +520,34 @@ TEST_F(SupervisorTest, DestroyEndsAndForgets) {
     EXPECT_EQ(times_told_["a"], 0);
 }
 
+TEST_F(SupervisorTest, AnUpgradeRestartsItOnceAlthoughWaitingExitsFillTheSocket) {
+    constexpr int kTasks = 700;
+    for (int i = 0; i < kTasks; ++i) {
+        ASSERT_TRUE(spawn(shell(std::to_string(i), "exit 3")).has_value());
+        wait_exit(std::to_string(i));
+    }
+    const int before = client_->supervisor_pid();
+    drop_agent();
+    ASSERT_TRUE(std::filesystem::remove(dir_ + "/s/bin/supervisor"));
+    std::ofstream(dir_ + "/s/bin/supervisor") << "an earlier release";
+    pollfd replaced{static_cast<int>(syscall(SYS_pidfd_open, before, 0)), POLLIN, 0};
+    {
+        // The lock holds up the reader, as a busy agent would.
+        const std::scoped_lock lock(mutex_);
+        times_told_.clear();
+        connect();
+        EXPECT_EQ(poll(&replaced, 1, static_cast<int>(kPatience / std::chrono::milliseconds(1))), 1);
+    }
+    close(replaced.fd);
+    greet();
+    EXPECT_NE(client_->supervisor_pid(), before);
+    for (int i = 0; i < kTasks; ++i) {
+        EXPECT_EQ(wait_exit(std::to_string(i)).exit_code, 3);
+    }
+    // Each supervisor reports it once.
+    EXPECT_EQ(times_told_["0"], 2);
+}
+
 TEST_F(SupervisorTest, WhatANodeThatIsGoneLeftInMemoryIsTakenAway) {
     const std::string other = dir_ + "/other";
     auto node = SupervisorClient::open(other, [](const ExitInfo&) {});
