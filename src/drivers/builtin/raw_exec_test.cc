@@ -270,6 +270,29 @@ TEST_F(RawExecTest, ClosesAndOpensWhileScriptChecksExit) {
     EXPECT_TRUE(wait_for<client::Exited>().has_value());
 }
 
+TEST_F(RawExecTest, HundredsOfTasksAreRecoveredAtOnce) {
+    constexpr std::uint64_t kTasks = 700;
+    std::vector<client::TaskHandle> handles;
+    for (std::uint64_t attempt = 1; attempt <= kTasks; ++attempt) {
+        driver_->start(shell("exit 3", attempt), Ticket(attempt));
+        const auto started = wait_for<client::Started>();
+        ASSERT_TRUE(started.has_value() && wait_for<client::Exited>().has_value());
+        handles.push_back(started->handle);
+    }
+    // An agent that is starting asks faster than it reads the replies.
+    tasks_->client().list([&](const auto&) {
+        for (const client::TaskHandle& handle : handles) {
+            driver_->recover(handle, Ticket(handle.id.attempt));
+        }
+    });
+    std::unique_lock lock(mutex_);
+    ASSERT_TRUE(changed_.wait_for(lock, kPatience, [&] { return events_.size() == kTasks; }));
+    for (const client::DriverEvent& event : events_) {
+        EXPECT_EQ(event.ticket.value, event.id.attempt);
+        EXPECT_TRUE(std::holds_alternative<client::Exited>(event.what));
+    }
+}
+
 TEST_F(RawExecTest, StatisticsCoverTheWholeTask) {
     driver_->start(shell("sleep 1000 & echo up; wait"), Ticket(1));
     const auto started = wait_for<client::Started>();

@@ -297,49 +297,70 @@ void Supervised::confirmed(
 }
 
 void Supervised::recover(const client::TaskHandle& handle, Ticket ticket) {
-    client_->list([this, handle, ticket](Result<std::vector<supervisor::TaskInfo>> tasks) {
-        if (!tasks) {
-            sink_({ticket, handle.id, client::RecoverFailed{tasks.error()}});
+    {
+        const std::scoped_lock lock(mutex_);
+        recovering_.emplace_back(handle, ticket);
+        // They share one list, because hundreds of lists would overflow the supervisor's buffer.
+        if (recovering_.size() > 1) {
             return;
         }
-        const std::string id = handle.id.str();
-        for (const supervisor::TaskInfo& info : *tasks) {
-            if (info.id != id) {
-                continue;
-            }
-            std::optional<client::ExitResult> ended;
-            {
-                const std::scoped_lock lock(mutex_);
-                if (info.running) {
-                    pids_[id] = static_cast<int>(info.pid);
-                    if (const auto user = recorded_user(handle)) {
-                        specs_.try_emplace(id, *user);
-                    }
-                }
-                if (const auto at = exits_.find(id); at != exits_.end()) {
-                    ended = at->second;
-                }
-            }
-            if (ended && !ended->error.empty()) {
-                // Nobody saw its end: it went with the machine or with what held it.
-                sink_(
-                    {ticket,
-                     handle.id,
-                     client::RecoverFailed{Error{ErrorCode::NotFound, ended->error}}}
-                );
-            } else if (ended) {
-                sink_({ticket, handle.id, client::Exited{*ended}});
-            } else {
-                sink_({ticket, handle.id, client::Recovered{handle}});
-            }
-            return;
+    }
+    client_->list([this](const Result<std::vector<supervisor::TaskInfo>>& tasks) {
+        std::unique_lock lock(mutex_);
+        const auto waiting = std::exchange(recovering_, {});
+        lock.unlock();
+        for (const auto& [one, its_ticket] : waiting) {
+            recover_from(tasks, one, its_ticket);
         }
-        sink_(
-            {ticket,
-             handle.id,
-             client::RecoverFailed{Error{ErrorCode::NotFound, "the supervisor has no record of this task"}}}
-        );
     });
+}
+
+void Supervised::recover_from(
+    const Result<std::vector<supervisor::TaskInfo>>& tasks,
+    const client::TaskHandle& handle,
+    Ticket ticket
+) {
+    if (!tasks) {
+        sink_({ticket, handle.id, client::RecoverFailed{tasks.error()}});
+        return;
+    }
+    const std::string id = handle.id.str();
+    for (const supervisor::TaskInfo& info : *tasks) {
+        if (info.id != id) {
+            continue;
+        }
+        std::optional<client::ExitResult> ended;
+        {
+            const std::scoped_lock lock(mutex_);
+            if (info.running) {
+                pids_[id] = static_cast<int>(info.pid);
+                if (const auto user = recorded_user(handle)) {
+                    specs_.try_emplace(id, *user);
+                }
+            }
+            if (const auto at = exits_.find(id); at != exits_.end()) {
+                ended = at->second;
+            }
+        }
+        if (ended && !ended->error.empty()) {
+            // Nobody saw its end: it went with the machine or with what held it.
+            sink_(
+                {ticket,
+                 handle.id,
+                 client::RecoverFailed{Error{ErrorCode::NotFound, ended->error}}}
+            );
+        } else if (ended) {
+            sink_({ticket, handle.id, client::Exited{*ended}});
+        } else {
+            sink_({ticket, handle.id, client::Recovered{handle}});
+        }
+        return;
+    }
+    sink_(
+        {ticket,
+         handle.id,
+         client::RecoverFailed{Error{ErrorCode::NotFound, "the supervisor has no record of this task"}}}
+    );
 }
 
 void Supervised::stop(const client::TaskId& id, int signal, Duration timeout, Ticket ticket) {

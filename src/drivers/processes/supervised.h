@@ -106,6 +106,11 @@ private:
     Supervised(Options options, EventSink sink);
     std::vector<ExitNote> exit_notes() const;
     void on_exit(const supervisor::ExitInfo& exit);
+    void recover_from(
+        const Result<std::vector<supervisor::TaskInfo>>& tasks,
+        const client::TaskHandle& handle,
+        Ticket ticket
+    );
     void confirmed(
         const std::string& driver,
         const client::TaskId& id,
@@ -135,6 +140,8 @@ private:
     std::map<std::string, client::ExitResult> exits_;
     /// Instances whose start is not confirmed, with their end if it came.
     std::map<std::string, std::optional<client::ExitResult>> unconfirmed_;
+    /// The calls of `recover` that wait for the supervisor's list of tasks.
+    std::vector<std::pair<client::TaskHandle, Ticket>> recovering_;
     std::vector<ExitNote> exit_notes_;
     /// Last: its thread calls on_exit.
     std::unique_ptr<supervisor::SupervisorClient> client_;
