@@ -1,14 +1,13 @@
 #include "backup/restore_advice.h"
 
 #include "backup/restorability.h"
-#include "compose/value_parsers.h"
+#include "base/shell_quote.h"
 
 namespace nl::backup {
 namespace {
 
 /// Returns the command that repeats the session's restore with `flags`.
 std::string repeated_restore(const BackupSession& session, const std::string& flags) {
-    using compose::shell_word;
     const model::BackupOrder& order = session.permit.order;
     std::string out = "nomad-lite volume restore";
     const StringMap& environment = session.host.environment;

@@ -10,6 +10,7 @@
 #include "backup/restorability.h"
 #include "backup/restore_advice.h"
 #include "backup/volume_copy.h"
+#include "base/shell_quote.h"
 #include "base/strings.h"
 #include "io/files.h"
 #include "io/program_lookup.h"
@@ -131,11 +132,11 @@ public:
         if (!kept->empty()) {
             host_.line(
                 "The volume's old files are kept. Once {}, delete them on node \"{}\" with: rm -r "
-                "'{}'",
+                "{}",
                 old_files_->has_unsaved_wal() ? "you need none of their transactions"
                                               : "the database works",
                 permit_.node,
-                strings::replace_all(*kept, "'", R"('\'')")
+                shell_quote(*kept)
             );
         }
         return {};

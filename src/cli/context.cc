@@ -1,6 +1,7 @@
 #include "cli/context.h"
 
 #include "base/check.h"
+#include "base/shell_quote.h"
 #include "cli/output/response_shape.h"
 #include "cli/output/template.h"
 #include "cli/requests/connection.h"
@@ -24,23 +25,6 @@ bool has_flag(const Command& command, std::string_view name) {
     const auto is_name = [&](const FlagSpec& spec) { return spec.name == name; };
     return std::ranges::any_of(command.flags, is_name) ||
            std::ranges::any_of(general_flags(command.family), is_name);
-}
-
-/// The word as a shell has to be told it.
-std::string shell_word(const std::string& word) {
-    constexpr std::string_view kPlain = "-_=./:,@%+";
-    const bool plain = !word.empty() && std::ranges::all_of(word, [&](char c) {
-        return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-               kPlain.contains(c);
-    });
-    if (plain) {
-        return word;
-    }
-    std::string out = "'";
-    for (const char c : word) {
-        out += c == '\'' ? std::string("'\\''") : std::string(1, c);
-    }
-    return out + "'";
 }
 
 ColorMode color_mode(

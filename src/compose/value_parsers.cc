@@ -71,22 +71,6 @@ Result<std::vector<std::string>> split_words(std::string_view line) {
     return out;
 }
 
-std::string shell_word(std::string_view word) {
-    constexpr std::string_view kPlain = "-_=./:,@%+";
-    const bool is_plain = !word.empty() && std::ranges::all_of(word, [&](char c) {
-        return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-               kPlain.contains(c);
-    });
-    if (is_plain) {
-        return std::string(word);
-    }
-    std::string out = "'";
-    for (const char c : word) {
-        out += c == '\'' ? std::string("'\\''") : std::string(1, c);
-    }
-    return out + "'";
-}
-
 std::optional<std::int64_t> read_size(std::string_view text) {
     const auto number = take_fraction(text);
     if (!number) {

@@ -15,8 +15,6 @@ namespace nl::compose {
 /// Splits a command line into arguments using shell quoting, without expansion. Errors:
 /// InvalidArgument (an unclosed quote).
 Result<std::vector<std::string>> split_words(std::string_view line);
-/// Quotes an argument for a shell, if necessary.
-std::string shell_word(std::string_view word);
 
 /// Parses a size such as "64m", "1.5gb" or "1024" into bytes. Returns nullopt if it is invalid.
 std::optional<std::int64_t> read_size(std::string_view text);

@@ -1,5 +1,6 @@
 #include "detect/application.h"
 
+#include "base/shell_quote.h"
 #include "base/strings.h"
 #include "compose/env_secrets.h"
 #include "compose/reading/env_file.h"
@@ -74,7 +75,7 @@ std::string plain_program_command(const SourceTree& tree) {
     std::erase_if(found, [&](const std::string& name) {
         return name.contains(".so") || !tree.is_binary(name);
     });
-    return found.size() == 1 ? compose::shell_word("./" + found.front()) : "";
+    return found.size() == 1 ? shell_word("./" + found.front()) : "";
 }
 
 /// Returns a file near the top of `prefix` that belongs to a server; empty if there is none.
@@ -130,7 +131,7 @@ Result<std::string> render_dockerfile(
         values["arguments"] += "ARG " + name + "\n";
     }
     for (const std::string& path : options.volumes) {
-        values["volumes"] += " " + compose::shell_word(path);
+        values["volumes"] += " " + shell_word(path);
     }
     for (const std::string& id : options.build_secrets) {
         values["secrets"] += fmt::format("--mount=type=secret,id={},mode=0444 ", id);

@@ -1,8 +1,8 @@
 #include "cli/deploy/hook.h"
 
+#include "base/shell_quote.h"
 #include "cli/deploy/deploy_output.h"
 #include "cli/requests/connection.h"
-#include "compose/value_parsers.h"
 #include "detect/label.h"
 #include "io/files.h"
 
@@ -77,8 +77,7 @@ std::string hook_settings(const Context& context) {
     };
     std::string text = "# Cluster connection settings for the post-receive hook.\n";
     for (const auto& [name, value] : settings) {
-        text +=
-            value.empty() ? "" : fmt::format("export {}={}\n", name, compose::shell_word(value));
+        text += value.empty() ? "" : fmt::format("export {}={}\n", name, shell_word(value));
     }
     return text;
 }
@@ -110,10 +109,10 @@ Result<void> write_hook(const Context& context, const std::string& repository) {
         "program={}\nname={}\nttl={}\n"
         "deploy() {{ (cd \"$work/$name\" && \"$program\" deploy{}{} \"$@\"); }}\n{}",
         kHookMark,
-        compose::shell_word(std::filesystem::read_symlink("/proc/self/exe", ignored).string()),
-        compose::shell_word(detect::as_label(name).empty() ? "app" : detect::as_label(name)),
+        shell_word(std::filesystem::read_symlink("/proc/self/exe", ignored).string()),
+        shell_word(detect::as_label(name).empty() ? "app" : detect::as_label(name)),
         to_string(context.flags().duration("ttl")),
-        job_file.empty() ? "" : " -file " + compose::shell_word(job_file),
+        job_file.empty() ? "" : " -file " + shell_word(job_file),
         context.on("compose") ? " -compose" : "",
         kHookBody
     );

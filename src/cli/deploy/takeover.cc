@@ -1,7 +1,7 @@
 #include "cli/deploy/takeover.h"
 
+#include "base/shell_quote.h"
 #include "cli/deploy/engine_query.h"
-#include "compose/value_parsers.h"
 #include "drivers/engine/container_data.h"
 #include "model/anonymous_volumes.h"
 
@@ -102,7 +102,7 @@ std::string stop_command(const std::string& job, const std::set<std::string>& na
     return stops ? fmt::format(
                        "docker update --restart=no {0} && docker stop {0}", fmt::join(names, " ")
                    )
-                 : fmt::format("docker compose -p {} down", compose::shell_word(job));
+                 : fmt::format("docker compose -p {} down", shell_word(job));
 }
 
 Result<void> check_node(

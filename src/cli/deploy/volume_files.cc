@@ -1,12 +1,12 @@
 #include "cli/deploy/volume_files.h"
 
 #include "base/bytes.h"
+#include "base/shell_quote.h"
 #include "base/strings.h"
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/image_packer.h"
 #include "cli/deploy/job_images.h"
 #include "cli/deploy/provenance.h"
-#include "compose/value_parsers.h"
 #include "crypto/hash.h"
 #include "detect/label.h"
 #include "drivers/oci/directory_volumes.h"
@@ -118,8 +118,8 @@ std::unexpected<Error> changed_on_both_sides(
         local,
         task,
         job,
-        compose::shell_word(target),
-        compose::shell_word(local)
+        shell_word(target),
+        shell_word(local)
     );
 }
 

@@ -5,7 +5,7 @@
 #include "backup/volume_copy.h"
 #include "backup/volume_directory.h"
 #include "base/byte_size.h"
-#include "compose/value_parsers.h"
+#include "base/shell_quote.h"
 #include "io/files.h"
 
 #include <algorithm>
@@ -50,7 +50,7 @@ void check_kept_files(const std::string& name, const std::string& path, DoctorRe
                  size,
                  name
              ),
-             "sudo rm -r " + compose::shell_word(directory)}
+             "sudo rm -r " + shell_word(directory)}
         );
     }
 }

@@ -1,5 +1,6 @@
 // `cluster upgrade` runs `install` on each machine in turn. It uses the operator's own ssh, so it
 // needs nothing from the agents but their addresses, and no API token gives root access.
+#include "base/shell_quote.h"
 #include "base/strings.h"
 #include "cli/context.h"
 #include "crypto/hash.h"
@@ -144,7 +145,7 @@ std::vector<std::string> command_for(
     }
     std::string line = fmt::format("sh -c '{}' sh", kAsRootScript);
     for (const std::string& word : words) {
-        line += " '" + strings::replace_all(word, "'", "'\\''") + "'";
+        line += " " + shell_quote(word);
     }
     std::vector<std::string> out{"ssh"};
     // The first value of an option counts, so the operator's come before the defaults.

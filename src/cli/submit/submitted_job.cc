@@ -1,5 +1,6 @@
 #include "cli/submit/submitted_job.h"
 
+#include "base/shell_quote.h"
 #include "base/strings.h"
 #include "cli/deploy/deploy_output.h"
 #include "cli/follow/failure.h"
@@ -9,7 +10,6 @@
 #include "cli/submit/item_watcher.h"
 #include "cli/submit/progress_bar.h"
 #include "cli/submit/result_collector.h"
-#include "compose/value_parsers.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
 
@@ -35,21 +35,21 @@ constexpr std::int64_t kFailureLogBytes = 2000;
 class NextCommands {
 public:
     NextCommands(const Context& context, const SubmittedJob& submitted)
-        : program_(context.program()), job_(compose::shell_word(Doc(submitted.job)["ID"].text())) {
+        : program_(context.program()), job_(shell_word(Doc(submitted.job)["ID"].text())) {
         // The token is left out, because these lines end up in logs.
         for (const char* flag :
              {"address", "region", "namespace", "ca-cert", "client-cert", "client-key"}) {
             if (context.flags().given(flag)) {
-                general_ += fmt::format(" -{} {}", flag, compose::shell_word(context.text(flag)));
+                general_ += fmt::format(" -{} {}", flag, shell_word(context.text(flag)));
             }
         }
         // A member who also has a token would otherwise look in that token's namespace.
         const std::string ns = connection_of(context).api.namespace_;
         if (model::is_member_namespace(ns) && !context.flags().given("namespace")) {
-            general_ += " -namespace " + compose::shell_word(ns);
+            general_ += " -namespace " + shell_word(ns);
         }
         if (submitted.directory != ".") {
-            to_ = " -to " + compose::shell_word(submitted.directory);
+            to_ = " -to " + shell_word(submitted.directory);
         }
     }
 

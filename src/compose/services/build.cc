@@ -1,5 +1,6 @@
 #include "compose/services/build.h"
 
+#include "base/shell_quote.h"
 #include "compose/value_parsers.h"
 
 #include <algorithm>

@@ -1,5 +1,6 @@
 #include "compose/services/mounts.h"
 
+#include "base/shell_quote.h"
 #include "base/strings.h"
 #include "compose/env_secrets.h"
 #include "compose/reading/merge.h"

@@ -1,7 +1,7 @@
 // Go, Rust and Java, which are compiled in one image and run in a smaller one.
 
 #include "base/format.h"
-#include "compose/value_parsers.h"
+#include "base/shell_quote.h"
 #include "detect/stacks/stack.h"
 #include "expr/capture_adapter.h"
 
@@ -24,7 +24,7 @@ bool is_go_program(const SourceTree& tree, const std::string& prefix) {
 /// Returns the only program, or the one whose name suggests a server.
 Result<std::string> choose_server_program(const std::vector<std::string>& names) {
     if (names.size() == 1) {
-        return compose::shell_word(names.front());
+        return shell_word(names.front());
     }
     for (const char* name : {"server", "web", "api", "app"}) {
         if (std::ranges::count(names, name) > 0) {
@@ -141,7 +141,7 @@ DetectedStack detect_go(const SourceTree& tree, const std::string& command) {
             if (is_go_program(tree, parent + name + "/") && !tree.has(parent + name + "/go.mod") &&
                 !name.contains('\n')) {
                 names.push_back(name);
-                packages.push_back(compose::shell_word("./" + parent + name));
+                packages.push_back(shell_word("./" + parent + name));
             }
         }
         if (!names.empty()) {

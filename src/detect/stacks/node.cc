@@ -1,8 +1,8 @@
 // Node servers, and front ends that a script of package.json builds into a static site.
 
 #include "base/format.h"
+#include "base/shell_quote.h"
 #include "base/strings.h"
-#include "compose/value_parsers.h"
 #include "detect/stacks/stack.h"
 #include "expr/capture_adapter.h"
 #include "wire/value_json.h"
@@ -261,7 +261,7 @@ std::string node_start_command(
         std::ranges::any_of(kServerLibraries, [&](const char* name) { return package.uses(name); });
     if (uses_server && package.script("build").contains("tsc") && main.ends_with("js") &&
         main.contains('/')) {
-        return "node " + compose::shell_word(main);
+        return "node " + shell_word(main);
     }
     // An index.js next to an index.html is as likely to be a browser's script.
     for (const char* file :
@@ -286,7 +286,7 @@ std::string node_start_command(
                     : is_typed && package.uses("tsx")     ? "tsx "
                     : is_typed && package.uses("ts-node") ? "ts-node "
                                                           : "node ") +
-                   compose::shell_word(file);
+                   shell_word(file);
         }
     }
     return !tree.has("server.js") ? "" : manager == "bun" ? "bun server.js" : "node server.js";
@@ -457,7 +457,7 @@ std::string site_layout_step(const SourceTree& tree, const NodePackage& package,
     return fmt::format(
         "\n# The site is built for /{1}/, so it is served there too.\n"
         "RUN cp -r {0} /tmp/site && cp -rT /tmp/site {0}/{1}",
-        compose::shell_word(plan.site_output),
+        shell_word(plan.site_output),
         base
     );
 }

@@ -1,7 +1,7 @@
 // Finds the module of a Python project that defines its web application.
 
+#include "base/shell_quote.h"
 #include "base/strings.h"
-#include "compose/value_parsers.h"
 #include "detect/stacks/python_project.h"
 #include "expr/capture_adapter.h"
 
@@ -51,7 +51,7 @@ PythonServer server_in_file(
             fmt::format(
                 "streamlit run {} --server.address 0.0.0.0 --server.port $PORT --server.headless "
                 "true",
-                compose::shell_word(file)
+                shell_word(file)
             ),
             file
         };
@@ -96,16 +96,15 @@ PythonServer server_in_file(
     }
     const std::string root = import_root(tree, file, text);
     const std::string path = file.substr(root.size(), file.rfind('.') - root.size());
-    const std::string module = compose::shell_word(
-        strings::replace_all(strings::replace_all(path, "/__init__", ""), "/", ".")
-    );
+    const std::string module =
+        shell_word(strings::replace_all(strings::replace_all(path, "/__init__", ""), "/", "."));
     if (!asgi.empty()) {
         return {
             fmt::format(
                 "uvicorn {}:{} {}--host 0.0.0.0 --port $PORT",
                 module,
                 asgi,
-                root.empty() ? "" : "--app-dir " + compose::shell_word(root) + " "
+                root.empty() ? "" : "--app-dir " + shell_word(root) + " "
             ),
             file
         };
@@ -116,7 +115,7 @@ PythonServer server_in_file(
     return {
         gunicorn_command(tree, root, module + ":" + wsgi),
         file,
-        root.empty() ? module : compose::shell_word(file)
+        root.empty() ? module : shell_word(file)
     };
 }
 
@@ -191,7 +190,7 @@ std::string gunicorn_command(
 ) {
     return fmt::format(
         "gunicorn --bind 0.0.0.0:$PORT {}{}{}",
-        directory.empty() ? "" : "--chdir " + compose::shell_word(directory) + " ",
+        directory.empty() ? "" : "--chdir " + shell_word(directory) + " ",
         tree.has("gunicorn.conf.py") ? "" : "--threads 8 ",
         target
     );

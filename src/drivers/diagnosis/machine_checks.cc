@@ -1,5 +1,6 @@
 #include "drivers/diagnosis/machine_checks.h"
 
+#include "base/shell_quote.h"
 #include "base/strings.h"
 #include "drivers/network/bridge.h"
 #include "drivers/network/firewall.h"
@@ -22,10 +23,6 @@ namespace nl::drivers {
 namespace {
 
 using MachineProblems = std::vector<model::NodeProblem>;
-
-std::string quote_for_shell(const std::string& text) {
-    return "'" + strings::replace_all(text, "'", "'\\''") + "'";
-}
 
 /// Describes the file system that contains `path`, or will contain it. All zero on failure.
 struct statvfs file_system_of(std::filesystem::path path) {
@@ -56,7 +53,7 @@ void check_noexec(const MachineCheckOptions& options, MachineProblems& out) {
                  fmt::format(
                      "sudo mkdir -p {0}\nsudo mount --rbind {0} {0}\nsudo mount -o "
                      "remount,bind,exec {0}",
-                     quote_for_shell(directory)
+                     shell_quote(directory)
                  ),
                  true}
             );

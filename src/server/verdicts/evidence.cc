@@ -1,6 +1,7 @@
 #include "server/verdicts/evidence.h"
 
 #include "base/check.h"
+#include "base/shell_quote.h"
 #include "base/strings.h"
 
 #include <fmt/format.h>
@@ -108,7 +109,7 @@ std::string quote_hint_argument(std::string_view name) {
         return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
                std::string_view("-_./").contains(c);
     });
-    return is_plain ? std::string(name) : "'" + strings::replace_all(name, "'", "'\\''") + "'";
+    return is_plain ? std::string(name) : shell_quote(name);
 }
 
 WallTime earlier(WallTime a, WallTime b) {
