@@ -14,6 +14,7 @@ namespace {
 /// How long a version may stay unplaced, listen on the wrong port or reject its health check.
 constexpr Duration kRolloutGracePeriod = seconds(10);
 constexpr std::int64_t kRestartsMax = 3;
+constexpr Duration kChecksMatterAfter = seconds(2);
 /// The output of a program that has not responded for this long is shown, and one that has returned
 /// status 500 throughout has failed.
 constexpr Duration kSlowStartPeriod = seconds(60);
@@ -28,6 +29,10 @@ constexpr Duration kStaysUpFor = seconds(7);
 bool is_unfinished_step(const Allocation& alloc) {
     return !alloc.has_deployment_status && !alloc.has_successor && alloc.is_wanted &&
            alloc.status != Allocation::Status::Complete;
+}
+
+bool is_unhealthy_or_failed(const Allocation& alloc) {
+    return alloc.is_healthy == false || alloc.status == Allocation::Status::Failed;
 }
 
 bool has_pending_task(const Allocation& alloc) {
@@ -67,6 +72,13 @@ std::string find_crashed_service(const Allocations& allocs) {
 }
 
 }  // namespace
+
+bool DeploymentJudge::needs_checks(const Allocation& alloc, Duration elapsed) const {
+    const auto began = since_.find("runs " + alloc.id);
+    const bool is_slow =
+        alloc.runs() && began != since_.end() && elapsed - began->second >= kChecksMatterAfter;
+    return alloc.is_healthy != true && (is_slow || is_unhealthy_or_failed(alloc));
+}
 
 DeploymentOutcome DeploymentJudge::judge(const DeploymentView& view, Duration elapsed) {
     elapsed_ = elapsed;
@@ -166,7 +178,7 @@ DeploymentJudge::Problem DeploymentJudge::problem_of(
     if (alloc.is_healthy == true) {
         return std::nullopt;
     }
-    const bool is_lost = alloc.is_healthy == false || alloc.status == Allocation::Status::Failed;
+    const bool is_lost = is_unhealthy_or_failed(alloc);
     // An allocation that was updated in place still has the failures of its earlier versions.
     const bool is_new = alloc.created_at >= view.submitted_at;
     if (Problem problem = is_new ? problem_of_exits(alloc, is_lost) : std::nullopt) {
@@ -198,12 +210,12 @@ DeploymentJudge::Problem DeploymentJudge::problem_of(
             return std::nullopt;
         }
     }
-    if (!has_lasted("runs " + alloc.id, alloc.runs(), seconds(2)) && !is_lost) {
+    if (!has_lasted("runs " + alloc.id, alloc.runs(), kChecksMatterAfter) && !is_lost) {
         return std::nullopt;
     }
-    if (const auto check = view.failing_check(alloc)) {
+    if (const auto check = view.failing_checks.find(alloc.id); check != view.failing_checks.end()) {
         failing_.insert(alloc.id);
-        return problem_of_check(alloc, *check, is_lost);
+        return problem_of_check(alloc, check->second, is_lost);
     }
     failing_.erase(alloc.id);
     if (is_lost) {

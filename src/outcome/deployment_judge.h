@@ -5,7 +5,6 @@
 #include "outcome/observations.h"
 #include "outcome/outcome.h"
 
-#include <functional>
 #include <set>
 
 namespace nl::outcome {
@@ -44,8 +43,9 @@ struct DeploymentView {
     /// Those of earlier versions.
     Allocations earlier{};
     Map<HealthRule> health{};
-    /// This costs a request, so it is called only for an allocation that is slow or unhealthy.
-    std::function<std::optional<FailingCheck>(const Allocation&)> failing_check{};
+    /// A failing check for each allocation that has one, by ID. Reading them costs a request, so
+    /// the caller reads only those for which DeploymentJudge::needs_checks is true.
+    Map<FailingCheck> failing_checks{};
 };
 
 struct DeploymentOutcome : Outcome {
@@ -78,6 +78,8 @@ class DeploymentJudge {
 public:
     explicit DeploymentJudge(JudgedVersion version) : version_(std::move(version)) {}
 
+    /// Returns true for an allocation that is slow or unhealthy, so that its checks matter.
+    bool needs_checks(const Allocation& alloc, Duration elapsed) const;
     DeploymentOutcome judge(const DeploymentView& view, Duration elapsed);
     /// Judges the steps that no service depends on, once the services are healthy. `open` names
     /// those that have not ended.

@@ -201,10 +201,14 @@ struct DeploymentScenario : Observer {
             (alloc.version == 1 ? out.allocs : out.earlier).push_back(alloc);
         }
         out.health["web"] = {};
-        out.failing_check = [check = line_of("check")](const Allocation&) {
-            FailingCheck failing{"web", number_at(check, "code"), "refused", check.text("port")};
-            return check.has("code") ? std::optional(failing) : std::nullopt;
-        };
+        const ScenarioLine check = line_of("check");
+        for (const Allocation& alloc : out.allocs) {
+            if (check.has("code") && judge->needs_checks(alloc, elapsed)) {
+                out.failing_checks[alloc.id] = {
+                    "web", number_at(check, "code"), "refused", check.text("port")
+                };
+            }
+        }
         return out;
     }
 
@@ -228,12 +232,14 @@ struct RestartScenario : Observer {
 
     std::string run() {
         const Allocation before = allocation_of(line_of("before"));
-        const CheckReader failing_check = [this](const Allocation& alloc) {
-            return std::ranges::count(line_of("check").list("failing"), alloc.id) > 0 ? "refused"
-                                                                                      : "";
-        };
+        CheckProblems checks;
+        for (const Allocation& alloc : allocs) {
+            const bool fails = std::ranges::count(line_of("check").list("failing"), alloc.id) > 0;
+            checks[alloc.id] = fails ? "refused" : "";
+        }
         if (lines.contains("unanswered")) {
-            return show(judge_unanswered_restart(before, allocs.at(0), failing_check, elapsed));
+            const Allocation& now = allocs.at(0);
+            return show(judge_unanswered_restart(before, now, checks.at(now.id), elapsed));
         }
         if (lines.contains("before")) {
             const std::string crash = crash_since_restart(before, allocs.at(0));
@@ -247,7 +253,7 @@ struct RestartScenario : Observer {
             job.groups["migrate"] = {1, true};
             judge.emplace(job);
         }
-        return show(judge->judge(allocs, failing_check, elapsed));
+        return show(judge->judge(allocs, checks, elapsed));
     }
 };
 

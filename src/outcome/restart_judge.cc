@@ -19,6 +19,19 @@ bool has_died(const Allocation& alloc) {
     return alloc.status == Allocation::Status::Failed || alloc.status == Allocation::Status::Lost;
 }
 
+bool is_paused(const Allocation& alloc) {
+    return std::ranges::any_of(alloc.tasks, &Task::is_paused);
+}
+
+/// Returns why the instance does not serve, or "".
+std::string serving_problem(const Allocation& alloc, const CheckProblems& checks) {
+    if (!alloc.runs()) {
+        return "its tasks do not run";
+    }
+    const auto found = checks.find(alloc.id);
+    return found == checks.end() ? "its checks have not been read" : found->second;
+}
+
 bool is_dead_instance(const RestartedJob& job, const Allocations& allocs, const Allocation& dead) {
     if (!has_died(dead) || dead.has_successor || dead.is_canary ||
         !job.groups.contains(dead.group)) {
@@ -90,16 +103,25 @@ Outcome judge_dead_instances(const RestartedJob& job, const Allocations& allocs)
     ));
 }
 
+bool RestartJudge::awaits_checks(const std::string& group) const {
+    const auto found = job_.groups.find(group);
+    return found != job_.groups.end() && found->second.health.has_checks &&
+           !found->second.runs_to_completion && !passed_.contains(group);
+}
+
+bool RestartJudge::needs_checks(const Allocation& alloc) const {
+    return awaits_checks(alloc.group) && alloc.runs() && !is_paused(alloc);
+}
+
 Outcome RestartJudge::judge(
-    const Allocations& allocs, const CheckReader& failing_check, Duration elapsed
+    const Allocations& allocs, const CheckProblems& checks, Duration elapsed
 ) {
     Outcome out = judge_dead_instances(job_, allocs);
     for (const auto& [name, group] : job_.groups) {
-        if (out.has_failed() || !group.health.has_checks || group.runs_to_completion ||
-            passed_.contains(name)) {
+        if (out.has_failed() || !awaits_checks(name)) {
             continue;
         }
-        Outcome own = judge_group(name, allocs, failing_check, elapsed);
+        Outcome own = judge_group(name, allocs, checks, elapsed);
         if (own.state == Outcome::State::Succeeded) {
             passed_.insert(name);
         } else {
@@ -113,18 +135,17 @@ Outcome RestartJudge::judge(
 Outcome RestartJudge::judge_group(
     const std::string& group,
     const Allocations& allocs,
-    const CheckReader& failing_check,
+    const CheckProblems& checks,
     Duration elapsed
 ) {
     std::string problem;
     bool have_all_crashed = true;
     for (const Allocation& alloc : allocs) {
-        if (alloc.group != group || !alloc.is_live() ||
-            std::ranges::any_of(alloc.tasks, &Task::is_paused)) {
+        if (alloc.group != group || !alloc.is_live() || is_paused(alloc)) {
             continue;
         }
         const Allocation& first = first_seen_.try_emplace(alloc.id, alloc).first->second;
-        problem = alloc.runs() ? failing_check(alloc) : "its tasks do not run";
+        problem = serving_problem(alloc, checks);
         if (problem.empty()) {
             return succeeded();
         }
@@ -153,7 +174,7 @@ Outcome RestartJudge::judge_group(
 Outcome judge_unanswered_restart(
     const Allocation& before,
     const Allocation& now,
-    const CheckReader& failing_check,
+    const std::string& check_problem,
     Duration elapsed
 ) {
     if (!now.is_wanted || has_died(now)) {
@@ -179,7 +200,7 @@ Outcome judge_unanswered_restart(
     if (!was_signaled) {
         awaited = "the restart has not begun";
     } else if (awaited.empty()) {
-        awaited = failing_check(now);
+        awaited = check_problem;
     }
     if (awaited.empty()) {
         return succeeded();

@@ -5,7 +5,6 @@
 #include "outcome/observations.h"
 #include "outcome/outcome.h"
 
-#include <functional>
 #include <set>
 
 namespace nl::outcome {
@@ -28,8 +27,8 @@ struct RestartedJob {
     std::set<std::string> ineligible_nodes{};
 };
 
-/// Describes a check of the allocation that does not pass, or returns "". It costs a request.
-using CheckReader = std::function<std::string(const Allocation&)>;
+/// For each allocation whose checks were read, by ID: a check that does not pass, or "".
+using CheckProblems = StringMap;
 
 /// Fails if a wanted instance has failed, and nothing runs in its place.
 Outcome judge_dead_instances(const RestartedJob& job, const Allocations& allocs);
@@ -40,14 +39,18 @@ class RestartJudge {
 public:
     explicit RestartJudge(RestartedJob job) : job_(std::move(job)) {}
 
+    /// Returns true if the allocation's checks matter. Reading them costs a request, so the caller
+    /// may skip the rest of a group after one that passes.
+    bool needs_checks(const Allocation& alloc) const;
     /// `elapsed` is the time since the first call. While it waits, the reason says for what.
-    Outcome judge(const Allocations& allocs, const CheckReader& failing_check, Duration elapsed);
+    Outcome judge(const Allocations& allocs, const CheckProblems& checks, Duration elapsed);
 
 private:
+    bool awaits_checks(const std::string& group) const;
     Outcome judge_group(
         const std::string& group,
         const Allocations& allocs,
-        const CheckReader& failing_check,
+        const CheckProblems& checks,
         Duration elapsed
     );
 
@@ -58,11 +61,11 @@ private:
 };
 
 /// Judges the restart of one allocation in its node's place, if the response was lost. `elapsed` is
-/// the time since then, and `failing_check` covers the checks that passed before.
+/// the time since then, and `check_problem` covers the checks that passed before.
 Outcome judge_unanswered_restart(
     const Allocation& before,
     const Allocation& now,
-    const CheckReader& failing_check,
+    const std::string& check_problem,
     Duration elapsed
 );
 

@@ -73,7 +73,8 @@ public:
             if (Doc(job_)["Type"].text() != "service") {
                 return {};
             }
-            const auto result = report(judge_.judge_last_steps(observe(), *steps, now() - begun_));
+            const Duration elapsed = now() - begun_;
+            const auto result = report(judge_.judge_last_steps(observe(elapsed), *steps, elapsed));
             if (!result.is_waiting()) {
                 return result.has_failed() ? failure("{}", result.reason) : Result<void>();
             }
@@ -146,7 +147,7 @@ private:
         return deployment_.is_null() ? Status::None : Status::Running;
     }
 
-    outcome::DeploymentView observe() {
+    outcome::DeploymentView observe(Duration elapsed) {
         const auto& evaluations = Doc(evaluations_).list();
         const auto any_is = [&](std::string_view wanted) {
             return std::ranges::any_of(evaluations, [&](Doc one) {
@@ -176,9 +177,21 @@ private:
             .allocs = allocs_,
             .earlier = earlier_,
             .health = std::move(health),
-            .failing_check = [this](const outcome::Allocation& alloc
-                             ) { return failing_check(alloc); }
+            .failing_checks = read_checks(elapsed)
         };
+    }
+
+    Map<outcome::FailingCheck> read_checks(Duration elapsed) {
+        Map<outcome::FailingCheck> out;
+        for (const outcome::Allocation& alloc : allocs_) {
+            if (!judge_.needs_checks(alloc, elapsed)) {
+                continue;
+            }
+            if (auto check = failing_check(alloc)) {
+                out.emplace(alloc.id, std::move(*check));
+            }
+        }
+        return out;
     }
 
     /// Prints the notes, and adds to the reason what the tasks' output has shown.
@@ -195,7 +208,8 @@ private:
     }
 
     Result<bool> look() {
-        const auto result = report(judge_.judge(observe(), now() - begun_));
+        const Duration elapsed = now() - begun_;
+        const auto result = report(judge_.judge(observe(elapsed), elapsed));
         if (result.is_waiting()) {
             return false;
         }

@@ -61,6 +61,21 @@ std::string first_check_problem(const Result<StringMap>& problems) {
     return problems->empty() ? "its checks have not run" : "";
 }
 
+/// Describes a check of the allocation that has not passed since `since`, or returns "".
+std::string read_check_problem(
+    Api& api, Doc versions, const outcome::Allocation& alloc, WallTime since = {}
+) {
+    // After a failed update, an instance may run a version with other checks.
+    const auto own = std::ranges::find(versions.list(), alloc.version, [](Doc one) {
+        return one["Version"].integer();
+    });
+    const Doc group =
+        job_group(own == versions.list().end() ? versions.at(0) : Doc(*own), alloc.group);
+    return observe_health_rule(group).has_checks
+               ? first_check_problem(read_check_problems(api, group, alloc.id, since))
+               : "";
+}
+
 /// The checks may concern a task that is not restarted, or the job may not count them as health.
 bool do_checks_judge_restart(Doc group, const std::set<std::string>& tasks) {
     bool has_all_main_tasks = true;
@@ -122,9 +137,9 @@ Result<void> await_unanswered_restart(
          );
          result.is_waiting() && wait.next_round();) {
         NL_TRY(const Value now, api.get({"allocation", earlier.id}));
-        result = outcome::judge_unanswered_restart(
-            earlier, observe_allocation(now), failing_check, wait.elapsed()
-        );
+        const outcome::Allocation seen = observe_allocation(now);
+        result =
+            outcome::judge_unanswered_restart(earlier, seen, failing_check(seen), wait.elapsed());
     }
     return result.has_failed() ? failure("{}", result.reason) : Result<void>();
 }
@@ -183,17 +198,6 @@ Result<void> await_restarted_job(
     const outcome::RestartedJob& selected,
     const std::function<void(const std::string&)>& say
 ) {
-    const auto failing_check = [&](const outcome::Allocation& alloc) -> std::string {
-        // After a failed update, an instance may run a version with other checks.
-        const auto own = std::ranges::find(versions.list(), alloc.version, [](Doc one) {
-            return one["Version"].integer();
-        });
-        const Doc group =
-            job_group(own == versions.list().end() ? versions.at(0) : Doc(*own), alloc.group);
-        return observe_health_rule(group).has_checks
-                   ? first_check_problem(read_check_problems(api, group, alloc.id))
-                   : "";
-    };
     outcome::RestartJudge judge(selected);
     outcome::Outcome result;
     for (Wait wait(context.env(), &api, {.subject = "the start", .interval = kRestartResultPoll});
@@ -204,7 +208,18 @@ Result<void> await_restarted_job(
             "Error checking the restarted job"
         );
         const std::string last = result.reason;
-        result = judge.judge(observe_allocations(allocs), failing_check, wait.elapsed());
+        const outcome::Allocations seen = observe_allocations(allocs);
+        outcome::CheckProblems checks;
+        std::set<std::string> passing_groups;
+        for (const outcome::Allocation& alloc : seen) {
+            if (judge.needs_checks(alloc) && !passing_groups.contains(alloc.group)) {
+                checks[alloc.id] = read_check_problem(api, versions, alloc);
+                if (checks[alloc.id].empty()) {
+                    passing_groups.insert(alloc.group);
+                }
+            }
+        }
+        result = judge.judge(seen, checks, wait.elapsed());
         if (result.is_waiting() && result.reason != last) {
             say(result.reason);
         }
