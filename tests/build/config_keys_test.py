@@ -36,7 +36,7 @@ def main():
     code = "".join(sources)
     if "strict_hardening(" in code:
         code += re.search(r"^bool strict_hardening.*?^}", read(AGENT, "config", "config.cc"), re.S | re.M)[0]
-    manual = "".join(read(ROOT, "docs", page) for page in ("reference/configuration.md", "guides/nodes.md", "reference/drivers.md"))
+    manual = "".join(read(ROOT, "docs", page) for page in ("reference/configuration.md", "reference/node-behavior.md", "reference/drivers.md"))
     pages = "".join(read(page) for page in glob.glob(os.path.join(ROOT, "docs", "*", "*.md")) if not re.search("/(adr|formats)/", page))
     lines = tables()
     wrong, seen, unused = [], [], []

@@ -55,7 +55,7 @@ mount -t proc proc proc; mount --rbind /sys sys; mount --rbind /dev dev; pivot_r
 def check_download(folder):
     """Runs the manual's commands on copies of the files that a user would download."""
     program = "nomad-lite-linux-" + run("dpkg", "--print-architecture").strip()
-    commands = block_of("installing.md", "ssh-keygen ").replace("nomad-lite-linux-amd64", program)
+    commands = block_of("installation.md", "ssh-keygen ").replace("nomad-lite-linux-amd64", program)
     with tempfile.TemporaryDirectory(prefix="nomad-lite-download.") as place:
         for name in (program, "SHA256SUMS", "SHA256SUMS.sig", "release-key.pub"):
             shutil.copyfile(folder / name, Path(place, name))

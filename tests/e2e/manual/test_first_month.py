@@ -67,20 +67,18 @@ ORDERS = """job "orders" {
 def page(name):
     """Returns the arguments of each command on a page of the manual."""
     lines = [line for kind, text in blocks(Path(ROOT, "docs", "guides", name).read_text()) if kind == "commands" for line in text.splitlines()]
-    return [shlex.split(line.split("nomad-lite ", 1)[1].split(" > ")[0]) for line in lines]
+    return [shlex.split(line.split("nomad-lite ", 1)[1].split(" > ")[0]) for line in lines if "nomad-lite " in line]
 
 
 def filled(command, values):
     return [values.get(word, word) for word in command]
 
 
-(
-    PRINT_KEY, BACK_UP, SCHEDULE, BACKUP_STATUS,
-    REMOVE, REMOVE_MOVING, REMOVE_RESTORING,
-    MEMBERS, RECOVER,
-    RESTORE,
-    ROTATE, ROTATION_STATUS, FORCE_ROTATION,
-) = page("recovery.md")
+PRINT_KEY, BACK_UP, BACKUP_STATUS, SCHEDULE = (command for command in page("backups.md") if command[:2] == ["cluster", "backup"])
+REMOVE, REMOVE_MOVING = (command for command in page("operating.md") if command[:2] == ["node", "remove"])
+(REMOVE_RESTORING,) = page("recovery.md")
+RESTORE, MEMBERS, RECOVER = page("lost-servers.md")
+ROTATE, ROTATION_STATUS, FORCE_ROTATION = page("ca-rotation.md")
 
 
 def confirmed(machine, command):
@@ -380,7 +378,7 @@ def test_scheduled_backups_to_s3_and_a_node_that_missed_everything(tmp_path):
         until("the node to be locked out", lambda: "retired or unknown CA" in node.log())
         assert 'volume "cache": node "node" is down' in old.refused(*BACK_UP)
         until("a notification", lambda: (tmp_path / "notified").exists() and "backup is incomplete" in (tmp_path / "notified").read_text())
-        (manual,) = old.get("/v1/cluster/backup")["Backups"]
+        manual = old.get("/v1/cluster/backup")["Backups"][-1]
 
         old.cli("acl", "policy", "apply", "reader", "-", given='namespace "*" {\n variables {\n path "*" {\n capabilities = ["read"]\n}\n}\n}\n')
         reader = old.cli("acl", "token", "create", "-policy", "reader", "-t", "{{.SecretID}}").stdout.strip()

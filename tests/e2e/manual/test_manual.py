@@ -9,7 +9,7 @@ import sys
 
 import pytest
 from harness import BINARY, E2E, ROOT
-from manual_pages import AGENT, INSTALLED, MACHINE, OTHER_MACHINE, USER_DIRECTORIES, block_of, run_page, run_script, writing
+from manual_pages import AGENT, INSTALLED, MACHINE, OTHER_MACHINE, USER_DIRECTORIES, block_of, run_page, run_script, told, writing
 
 PAGES = sorted([*glob.glob(f"{ROOT}/*.md"), *glob.glob(f"{ROOT}/docs/**/*.md", recursive=True)])
 
@@ -85,7 +85,7 @@ def test_commands():
     groups = {" ".join(name.split()[:n]) for name in known for n in range(1, 4)}
     wrong, seen = [], 0
     for page in PAGES:
-        if page.endswith(("benchmarks.md", "benchmarks-features.md", "messages.md")):
+        if page.endswith(("benchmarks.md", "benchmarks-features.md", "messages.md", "commands.md")):
             continue
         for words in shown_commands(read(page)):
             path = next((" ".join(words[:n]) for n in range(4, 0, -1) if " ".join(words[:n]) in known), None)
@@ -95,7 +95,7 @@ def test_commands():
                 continue
             seen += 1
             flags = {"-" + f.lstrip("-").split("=")[0] for f in words[len(path.split()):] if re.match(r"--?[a-z]", f)}
-            program = path in ("alloc exec", "job action", "var lock", "operator api")
+            program = path in ("alloc exec", "job action", "job run-once", "var lock", "operator api")
             if not program and (more := flags - known[path] - {"-help", "-a", "-o"}):
                 wrong.append(f"{os.path.relpath(page, ROOT)}: {path} has no {more}")
     assert wrong == [] and seen > 60
@@ -180,10 +180,9 @@ WEB = WEB_FILE + "nomad-lite job run web.nomad.hcl > /dev/null\n"
 CHECKOUT = f"ln -s {os.path.abspath(ROOT)}/examples examples\n"
 POLICY = file_of("access.md", "dev.hcl") + "nomad-lite acl policy apply dev dev.hcl\n"
 # Gives the page's shell the environment of a task.
-TASK = running("task", 'update {\n min_healthy_time = "0s"\n}\n'
-               'task "t" {\n run = "exec sleep 1000"\n service {\n name = "task"\n}\n identity {\n env = true\n}\n}') + """\
-NOMAD_SECRETS_DIR=$(echo root/var/lib/nomad-lite/alloc/*/t/secrets)
-NOMAD_TOKEN=$(nomad-lite alloc exec -job task printenv NOMAD_TOKEN | tr -d '\\r')
+AS_THE_TASK = """\
+NOMAD_SECRETS_DIR=$(echo root/var/lib/nomad-lite/alloc/*/server/secrets)
+NOMAD_TOKEN=$(nomad-lite alloc exec -job -task server board printenv NOMAD_TOKEN | tr -d '\\r')
 """
 # A job whose allocation has been garbage-collected. The page shows an ID prefix.
 COLLECTED = running("nightly-report", 'type = "batch"\ntask "t" {\n run = "echo the report is written"\n}') + """\
@@ -196,14 +195,57 @@ FAILED = running("invoices", 'type = "batch"\nreschedule {\n attempts = 0\n}\n'
                  'task "t" {\n run = "echo SMTP login refused >&2; exit 1"\n restart {\n attempts = 0\n}\n}') + """\
 until nomad-lite job status invoices 2> /dev/null | grep -q '^Status *= dead'; do sleep 0.1; done
 """
+PRIVATE_NETWORK = """nomad-lite network enable
+until nomad-lite network status | grep "^$(hostname) "; do sleep 0.1; done
+"""
 # A periodic job for the page's backfill.
 DAILY = running("report", 'type = "batch"\nperiodic {\n crons = ["0 3 * * *"]\n}\ntask "t" {\n run = "true"\n}')
-# A release of the tested program, signed as tools/release does it; downloads lose their mode. The agent's log is the journal, which its reader follows
-# until the reload shows.
+PROGRAM_HERE = f"ln -s {BINARY} nomad-lite\n"
+# The agent's log is the journal, which its reader follows until the reload shows.
+JOURNAL = "journalctl() { until grep reloaded agent.log; do sleep 0.1; done; }\n"
+# A release of the tested program, signed as tools/release does it; downloads lose their mode.
 DOWNLOADED = f"""install -m 644 {BINARY} nomad-lite-linux-amd64
 PYTHONPATH={ROOT}/tools {sys.executable} -B -c 'import pathlib, runpy, sys
 runpy.run_path(sys.argv[1])["sign"]([pathlib.Path("nomad-lite-linux-amd64")], pathlib.Path("key"), pathlib.Path())' {ROOT}/tools/release
-journalctl() {{ until grep reloaded agent.log; do sleep 0.1; done; }}
+"""
+# A webhook that writes each request's body to a file.
+RECEIVER = writing("receiver.py", """import http.server
+class Hook(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        with open("received", "ab") as file:
+            file.write(self.rfile.read(int(self.headers["Content-Length"])) + b"\\n")
+        self.send_response(204)
+        self.end_headers()
+http.server.HTTPServer(("127.0.0.1", 9099), Hook).serve_forever()
+""") + f"{sys.executable} receiver.py 2> receiver.log &\n"
+ALERTED = "until grep -q invoices received; do sleep 0.1; done\n" + "\n".join(told(["""jq 'select(.job == "invoices")' received"""]))
+SIMULATED_GPU = """plugin "devices" {
+  config {
+    device {
+      vendor = "nvidia"
+      type   = "gpu"
+      name   = "simulated"
+      instance {
+        id    = "GPU-0"
+        paths = ["/dev/full"]
+        env   = { NVIDIA_VISIBLE_DEVICES = "GPU-0" }
+      }
+    }
+  }
+}"""
+# A service that counts its starts in a volume, and a request that only the node's secret of this moment may make.
+WITH_DATA = running("counter", 'update {\n min_healthy_time = "0s"\n}\ngroup "g" {\n volume "d" {\n type = "host"\n source = "d"\n create = true\n}\n'
+                    'task "t" {\n run = "echo >> /d/n; echo start $(wc -l < /d/n); exec sleep 1000"\n kill_signal = "SIGKILL"\n'
+                    ' volume_mount {\n volume = "d"\n destination = "/d"\n}\n}\n}') + """\
+old_secret=$(cat /var/lib/nomad-lite/client/secret-id)
+as_the_node() { nomad-lite operator api -token $old_secret /v1/node/$(cat /var/lib/nomad-lite/client/client-id); }
+as_the_node | grep -q '"Status":"ready"'
+# After the restart, the node is rejected, so wait only for its message.
+ready() { grep -q 'node secret does not match' agent.log; }
+"""
+SHARED_STORE = "mount -t tmpfs none /srv\nmkdir /srv/shared\n" + MACHINE + file_of("backups.md", "/etc/nomad.d/shared.hcl") + file_of("backups.md", "store.hcl") + """\
+sudo nomad-lite install > install.log
+nomad-lite operator store apply store.hcl
 """
 
 
@@ -231,45 +273,63 @@ url=$(nomad-lite deploy 2> /dev/null); page=$(curl -sf $url); kill $script; cat 
 grep -q 'driver *= "exec"' <<< $file
 """,
     },
-    "docs/tutorials/installing.md": {"before": MACHINE + DOWNLOADED, "after": "nomad-lite node status -self"},
+    "docs/tutorials/installing.md": {"before": MACHINE + PROGRAM_HERE + JOURNAL, "after": "nomad-lite node status -self"},
+    "docs/reference/installation.md": {"before": DOWNLOADED, "after": "./nomad-lite version"},
     "docs/tutorials/first-day.md": {},
     "docs/tutorials/web-app.md": {},
-    "docs/guides/network.md": {"after": "nomad-lite job run -output shop.nomad.hcl"},
+    # An installation below a test root leaves the private network off.
+    "docs/guides/network.md": {"before": INSTALLED + PRIVATE_NETWORK, "after": "nomad-lite job run -output shop.nomad.hcl"},
     "docs/tutorials/nightly.md": {},
     "docs/guides/from-cron.md": {},
-    "docs/guides/volumes.md": {},
+    "docs/guides/volumes.md": {"filled_in": [("1e5b9ec9", "$(nomad-lite volume status -type host | awk '$2 == \"notes\" { print $1 }')")]},
     "docs/guides/variables.md": {},
-    "docs/guides/troubleshooting.md": {"before": INSTALLED + WEB},
-    "docs/guides/operating.md": {"sentences": ("nomad-lite operator debug -duration 2s -interval 1s",)},
-    "docs/guides/doctor.md": {"before": INSTALLED},
-    "docs/guides/jobs.md": {"filled_in": [("job run example", "job run -detach example")]},
-    "docs/guides/job-lives.md": {"before": INSTALLED + WEB},
+    "docs/guides/troubleshooting.md": {"before": INSTALLED + FAILED, "sentences": ("nomad-lite operator debug -duration 2s -interval 1s",)},
+    # test_first_month.py removes the machines.
+    "docs/guides/operating.md": {"until": "Remove a machine"},
+    "docs/guides/snapshots.md": {},
+    # The upgrade itself replaces the machine's real program, so only tests/e2e/upgrades runs it.
+    "docs/guides/upgrading.md": {"since": "3. Check the result"},
+    "docs/guides/node-secrets.md": {
+        "before": INSTALLED + WITH_DATA,
+        "after": "as_the_node 2>&1 | sed 's/^/old secret: /'\nuntil nomad-lite alloc logs -job counter | grep 'start 2'; do sleep 0.1; done",
+    },
+    "docs/guides/gpus.md": {"before": installed_with(SIMULATED_GPU), "after": "nomad-lite job logs -f infer"},
+    "docs/reference/backup-rules.md": {"before": SHARED_STORE},
+    "docs/guides/jobs.md": {},
+    "docs/guides/job-lives.md": {},
     "docs/guides/monitoring.md": {},
     "docs/guides/web-interface.md": {},
-    "docs/guides/nodes.md": {"before": INSTALLED + TASK},
+    "docs/guides/nodes.md": {"meanwhile": [("nomad-lite job run board", AS_THE_TASK)]},
     "docs/reference/drivers.md": {
         "before": CHECKOUT + INSTALLED,
         "after": "nomad-lite job run examples/hello.nomad.hcl\nuntil nomad-lite alloc logs -job hello | grep Hello; do sleep 0.1; done",
     },
+    "docs/reference/batch-queue.md": {},
     "docs/reference/cli.md": {
         "before": INSTALLED + "touch ~/.bashrc\n",
         "sentences": ("nomad-lite job run -help", "nomad-lite -autocomplete-install", "nomad-lite completion bash"),
         "after": "nomad-lite job init\nnomad-lite job run -detach example.nomad.hcl\nuntil nomad-lite job allocs example | grep running; do sleep 0.1; done",
     },
-    "docs/guides/updates.md": {"before": CHECKOUT + INSTALLED + WEB + "sed -i 's/hello/good morning/' web.nomad.hcl\n"},
+    "docs/guides/updates.md": {},
+    "docs/reference/update-rules.md": {"before": CHECKOUT + INSTALLED},
     "docs/guides/workflows.md": {"before": INSTALLED + DAILY},
-    "docs/guides/outputs.md": {"before": "mount -t tmpfs none /srv\n" + installed_with('client {\n host_volume "shared" {\n path = "/srv"\n}\n}')},
     "docs/guides/admission-policies.md": {"before": INSTALLED + WEB_FILE},
     "docs/guides/audit.md": {},
-    "docs/guides/publishing.md": {},
-    "docs/guides/logs.md": {"before": INSTALLED + COLLECTED, "filled_in": [("5a1c", "$ID")]},
+    # test_manual_certificates.py runs the steps that need a CA against one.
+    "docs/guides/publishing.md": {"filled_in": [("nomad-lite operator publishing apply publishing.hcl", "")]},
+    "docs/reference/load-balancer.md": {"after": "curl --silent --include -H 'Host: www.shop.example.org' http://localhost/"},
+    "docs/guides/logs.md": {"before": INSTALLED + COLLECTED + WEB, "filled_in": [("5a1c", "$ID")]},
     "docs/guides/autoscaling.md": {},
     "docs/guides/consul.md": {},
     "docs/guides/dns.md": {"before": INSTALLED + WEB + """mkdir -p /etc/systemd/resolved.conf.d /etc/unbound/unbound.conf.d
 until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 10.0; do sleep 0.1; done
 """},
     "docs/guides/rebalancing.md": {},
-    "docs/guides/notifications.md": {"before": installed_with('notify "pager" {\n type = "command"\n command = ["/bin/cat"]\n}')},
+    "docs/guides/notifications.md": {
+        "before": RECEIVER + INSTALLED,
+        "filled_in": [("https://hooks.example.org", "http://127.0.0.1:9099")],
+        "meanwhile": [("nomad-lite operator notify test", FAILED + ALERTED)],
+    },
     "docs/guides/coming-from-nomad.md": {
         "before": OLD_AND_NEW,
         "sentences": ("nomad job stop -address=http://old:4646 web",),
@@ -290,21 +350,21 @@ until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 10.0; do sleep 0.1;
         "after": "until nomad-lite namespace list | grep of-global; do sleep 0.1; done\nuntil nomad-lite node status -region global; do sleep 0.1; done",
     },
     "docs/tutorials/cluster.md": {
-        "before": MACHINE + OTHER_MACHINE + f"ln -s {BINARY} nomad-lite\n",
+        "before": INSTALLED + OTHER_MACHINE + PROGRAM_HERE,
         "filled_in": [("invite -server", "invite -server | tee line"),
                       ("sudo ./nomad-lite install -join 10.0.0.5:4646 -pin sha256:9f2c… -token server.1798…", "other ./$(cat line)")],
-        "after": "start_other server members\nuntil nomad-lite node status | grep 'other.*ready'; do sleep 0.1; done\nnomad-lite server members",
+        "meanwhile": [("sudo ./nomad-lite install -join", "start_other server members\nuntil nomad-lite node status | grep 'other.*ready'; do sleep 0.1; done")],
     },
     "docs/reference/verdicts.md": {"before": INSTALLED + FAILED, "filled_in": [("nomad-lite top", "nomad-lite top -once")]},
     "docs/guides/access.md": {},
     "docs/guides/users.md": {
         "before": INSTALLED + OTHER_MACHINE,
         "filled_in": [("deploy ci", "deploy ci > line"), ("nomad-lite login user1.eyJB…", "other $(cat line)"),
-                      ("nomad-lite cluster status", "other nomad-lite cluster status"), ("nomad-lite job list", "other nomad-lite job list")],
+                      ("nomad-lite job list", "other nomad-lite job list")],
     },
     "docs/guides/cluster-settings.md": {"after": "curl --silent --include --retry 20 --retry-connrefused http://10.0.0.5/"},
     "docs/guides/quotas.md": {},
-    "docs/guides/queue.md": {"after": "until nomad-lite alloc logs -job train | grep rank; do sleep 0.1; done"},
+    "docs/guides/queue.md": {},
     "docs/guides/logins.md": {
         "before": INSTALLED + POLICY + PROVIDER,
         "filled_in": [("https://id.example.com", "$VAULT_ADDR/v1/identity/oidc/provider/nomad"), ('ID": "nomad', r'ID\": \"$CLIENT_ID'),
@@ -321,38 +381,44 @@ until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 10.0; do sleep 0.1;
 WANTED = {
     "README.md": [r"A static site \(index.html\). Wrote site.nomad.hcl: you can edit it", r"site, version 0: 1 of 1 healthy after",
                   r"\nhttp://10.0.0.5:\d+/\n", r"Hello\n$"],
-    "docs/tutorials/installing.md": ['Good "file" signature for nomad-lite', "nomad-lite-linux-amd64: OK", r"https://\S+\?ott=", "configuration reloaded",
-                           r"\nStatus += ready"],
-    "docs/tutorials/first-day.md": ["exited with 1", "The first failure was of task", r"https://\S+/ui/"],
+    "docs/tutorials/installing.md": [r"https://\S+\?ott=", "configuration reloaded", r"\nStatus += ready"],
+    "docs/reference/installation.md": ['Good "file" signature for nomad-lite', "nomad-lite-linux-amd64: OK"],
+    "docs/guides/node-secrets.md": ["old secret: Permission denied", "start 2\n"],
+    "docs/guides/gpus.md": ["\nnvidia gpu simulated 1\n", "\nusing GPU-0\n", r"(?s)\] +hello\n.*\] +hello\n", "infer.* using GPU-0"],
+    "docs/guides/troubleshooting.md": ["Verdict += failed", "\nSMTP login refused\n"],
+    "docs/guides/job-lives.md": ["Last Error += no luck"],
+    "docs/reference/backup-rules.md": ["Scheduled backups"],
+    "docs/tutorials/first-day.md": ["site, version 0: 1 of 1 healthy", "exited with 1", "The first failure was of task", r"https://\S+/ui/"],
     "docs/tutorials/web-app.md": [r"(?s)visits: 1\n.*visits: 2\n"],
     "docs/tutorials/nightly.md": ["exporting users", "exporting orders", r"report +all tables are exported"],
-    "docs/guides/queue.md": ["limit on parallel runs", "Stopped 5 child jobs", "CPU Seconds", r"rank [01] of 2, with \S+:\d+,\S+:\d+"],
-    "docs/guides/jobs.md": ["Job validation successful"],
+    "docs/guides/queue.md": ["limit on parallel runs", "Stopped 5 child jobs", "CPU Seconds", "fitting b.csv"],
+    "docs/guides/jobs.md": ["Job validation successful", r"(\nfiles +10\.0\.0\.5:\d+ .*){2}"],
     "docs/guides/monitoring.md": ["nomad_raft_is_leader"],
     "docs/guides/web-interface.md": [r"https://\S+\?ott="],
     "docs/guides/from-cron.md": [r"\nworking on mail\n"],
     "docs/guides/volumes.md": [r"(?s)\n1 lines\n.*\n2 lines\n"],
-    "docs/guides/variables.md": ['"password": "swordfish"'],
+    "docs/guides/variables.md": ["\nthe password has 9 characters\n", "\ncorrect-horse"],
     "docs/reference/drivers.md": ["Hello from hello"],
-    "docs/reference/cli.md": ["hello"],
-    "docs/guides/nodes.md": ['"ServiceName":"task"'],
-    "docs/guides/updates.md": ["Deployment completed successfully", "good morning", r"ID += greeter"],
-    "docs/guides/workflows.md": [r"report +42 rows are loaded"],
-    "docs/guides/outputs.md": [r"fit/local/model +8 B", r"written to results"],
+    "docs/reference/batch-queue.md": ["hello"],
+    "docs/guides/nodes.md": [r"\nprepared\nlisten = 10\.0\.0\.5:\d+\n", '"ServiceName":"board"'],
+    "docs/guides/updates.md": ["Deployment completed successfully", 'echo blue .* => .*echo green', r"\nVersion += 2\n"],
+    "docs/reference/update-rules.md": [r"ID += greeter"],
+    "docs/reference/load-balancer.md": [r"(?i)location: http://shop\.example\.org/"],
+    "docs/guides/workflows.md": [r"report +42 rows are loaded", r"fit/local/model +8 B", r"written to results"],
     "docs/guides/admission-policies.md": ["PASS - drivers.sentinel", 'Successfully wrote "drivers"'],
     "docs/guides/publishing.md": [r"(?s)\nHello\n.*Hello\n"],
     "docs/guides/audit.md": [r"Verified \d+ lines in 1 file", r"Head: \d+:"],
     "docs/guides/logs.md": [r"(?s)the report is written.*the report is written"],
     "docs/guides/autoscaling.md": [r"queue +ok", r"\ng +1 +0 "],
     "docs/guides/dns.md": [r"\nweb\.service\.nomad\.\s+0\s+IN\s+A\s+10\.0\.0\.5\n", r"\sIN\s+SRV\s+1 1 [23]\d{4} "],
-    "docs/guides/notifications.md": ["pager"],
+    "docs/guides/notifications.md": ['"kind": "job-failed"', "SMTP login refused"],
     "docs/guides/consul.md": ["consul/kv/app/mode"],
     "docs/guides/rebalancing.md": ["0 3 \\* \\* \\*"],
     "docs/guides/access.md": [r"Policies +.*\bdev\b"],
     "docs/guides/logins.md": [r"Policies +.*\bdev\b", r'"Roles"'],
-    "docs/guides/users.md": ["Logged in to https://10.0.0.5:4646", r"alive +true +\d", "No running jobs", r"\nci +deploy ", "Revoked"],
+    "docs/guides/users.md": ["Logged in to https://10.0.0.5:4646", "No running jobs", r"\nci +deploy ", "Revoked"],
     "docs/guides/cluster-settings.md": [r"docker.volumes += true", " applied\n", "HTTP/1.1 404"],
-    "docs/guides/quotas.md": ["default-quota"],
+    "docs/guides/quotas.md": [r"\nName += small\n"],
     "docs/guides/vault.md": ["The password is there"],
     "docs/guides/security.md": ["no certificate: .*requires a client certificate", "no token: .*Permission denied", "no TLS: .*if it uses TLS",
                          r"\.global +127\.0\.0\.1 .*alive", r"Verified \d+ lines"],

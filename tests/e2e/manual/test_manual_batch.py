@@ -1,4 +1,7 @@
-"""The batch tutorial, and its array with uploads on two nodes, one of which is lost. It has the page's 500 files with NL_LONG=1, and otherwise 40."""
+"""The batch tutorial, its array with uploads on two nodes, one of which is lost, and the guide for teams.
+
+The array has the page's 500 files with NL_LONG=1, and otherwise 40.
+"""
 import os
 import re
 import subprocess
@@ -6,8 +9,8 @@ from pathlib import Path
 
 import pytest
 from harness import BINARY, DEADLINE, ROOT, Cluster, slowdown, until
-from manual_pages import block_of, page_lines
-from team import own_cgroups
+from manual_pages import block_of, file_step, page_lines, page_path, steps
+from team import needs_machines, own_cgroups, team_machines
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the exec driver needs root")
 FILES = 500 if "NL_LONG" in os.environ else 40
@@ -69,3 +72,31 @@ def test_the_advised_command_runs_only_the_failed_items(tmp_path):
         assert sorted(a["Name"] for a in api.get(f"/v1/job/{job}/allocations") if a["ID"] not in earlier) == [f"{job}.run[0]", f"{job}.run[24]"]
         assert {path.name: path.read_text() for path in Path(tmp_path, "out").iterdir()} == {
             f"{n:03}.txt": f"fitted data/{n:03}.csv\n" for n in range(1, FILES + 1)}
+
+
+def page(name):
+    """Returns the text of each file and command block of a page."""
+    return [text for _, text in steps(page_path(name).read_text(encoding="utf-8"))]
+
+
+@needs_machines
+def test_the_guide_for_teams(tmp_path):
+    enable, first_job, list_queue, quota, attach_quota, stop = page("teams.md")
+    name, content = file_step(quota)
+    (tmp_path / name).write_text(content)
+    with team_machines(install=False) as (lab,):
+        lab.run(BINARY, *enable.split()[2:])
+        lab.wait_for_team()
+        assert lab.sh("one", first_job).stdout == block_of("teams.md", "one")
+
+        all_cores = f"-cpus {len(os.sched_getaffinity(0))}"
+        sweep = lab.detach("one", f"{all_cores} -each-line - sleep", before="seq 1000 1019 |")
+        lab.wait_running("one", sweep)
+        lab.detach("two", "touch turn")
+        listed = until("both members' jobs", lambda: (text := lab.sh("two", list_queue).stdout) and "user.one" in text and "user.two" in text and text)
+        print(listed)
+
+        for line in (attach_quota + stop).replace(name, str(tmp_path / name)).replace("JOB_ID", sweep).splitlines():
+            lab.cli(*line.split()[1:])
+        assert lab.get("/v1/namespace/user.one")["Quota"] == "member"
+        until("the other member's turn", (lab.homes / "two/turn").exists)

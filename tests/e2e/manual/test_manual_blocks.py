@@ -8,11 +8,11 @@ from manual_pages import INSTALLED, blocks, page_path, run_script, writing
 
 # Tests beside this one, and the pages whose commands and files they run.
 RUN_BY = {
-    "test_manual_batch.py": ["batch.md", "uploads.md"],
-    "test_first_month.py": ["recovery.md"],
-    "test_manual_containers.py": ["compose.md", "deploy.md", "docker.md", "images.md"],
+    "test_manual_batch.py": ["batch.md", "uploads.md", "teams.md"],
+    "test_first_month.py": ["operating.md", "recovery.md", "lost-servers.md", "ca-rotation.md"],
+    "test_manual_containers.py": ["compose.md", "compose-rules.md", "containers.md", "deploy.md", "deploy-data.md", "images.md"],
     "test_manual_certificates.py": ["certificates.md"],
-    "test_manual_volumes.py": ["csi-volumes.md", "backups.md"],
+    "test_manual_volumes.py": ["csi-volumes.md", "backups.md", "restore.md", "restore-rules.md"],
 }
 # What the settings of an agent begin with, and what stands around them.
 SETTINGS = {

@@ -9,7 +9,7 @@ import pytest
 from acme_authority import program
 from harness import E2E, ROOT
 from manual.test_manual import file_of, needs_namespaces
-from manual_pages import MACHINE, OTHER_MACHINE, block_of, run_page, writing
+from manual_pages import MACHINE, OTHER_MACHINE, block_of, page_lines, page_path, run_page, told, writing
 
 pytestmark = needs_namespaces
 
@@ -32,6 +32,7 @@ visit() {
 settled() { until nomad-lite operator publishing status $1 | grep -q ' valid '; do sleep 0.1; done; }
 """
 ORDERS = "echo orders $(grep -c 'Added order ' authority-letsencrypt/pebble.log) $(grep -c 'Added order ' authority-zerossl/pebble.log)\n"
+TURN_ON_HTTPS = "\n".join(page_lines(page_path("publishing.md"), since="3. Turn on HTTPS", until="4. Check the certificate"))
 
 
 @pytest.fixture(scope="module")
@@ -39,7 +40,7 @@ def machine(tmp_path_factory):
     """Returns commands that install a publishing machine. Pebble is built here, because the shell cannot reach a module proxy."""
     built = [program(name, tmp_path_factory.mktemp("go")) for name in ("pebble", "pebble-challtestsrv")]
     world = WORLD % " ".join([sys.executable, f"{E2E}/manual_authorities.py", *built])
-    return MACHINE + OTHER_MACHINE + world + LOOKS + file_of("publishing.md", "/etc/nomad.d/publish.hcl") + "sudo nomad-lite install > install.log\n"
+    return MACHINE + OTHER_MACHINE + world + LOOKS + file_of("load-balancer.md", "/etc/nomad.d/publish.hcl") + "sudo nomad-lite install > install.log\n"
 
 
 def publishing(job, *hosts):
@@ -58,13 +59,13 @@ def test_certificates_are_ordered_and_renewed(machine):
     said = run_page(
         f"{ROOT}/docs/guides/certificates.md",
         until="Challenges",
-        before=machine + publishing("web", "www.example.org", "revoked.example.org", "kept.example.org"),
         # After `renew -due` the leader does not ask the authority for hours, so that only the page's command can learn of the revocation.
-        meanwhile=[("nomad-lite operator publishing apply", """
+        before=machine + publishing("web", "www.example.org", "revoked.example.org", "kept.example.org") + TURN_ON_HTTPS + """
 for name in www revoked kept; do visit $name $name.example.org letsencrypt; settled $name.example.org; done
+""" + "\n".join(told([block_of("publishing.md", "nomad-lite operator publishing status")])) + """
 nomad-lite operator publishing renew -due
 curl --silent --show-error --fail --data-binary @revoked.pem https://10.1.0.5/
-""")],
+""",
         after="""
 for name in www revoked; do
   while certificate $name.example.org | cmp -s - $name.pem; do sleep 0.1; done

@@ -49,8 +49,8 @@ nomad-lite volume status -type host | grep kept_data
 nomad-lite job stop -detach -purge kept
 nomad-lite job stop -detach -purge shop
 """
-APPLICATION = f"""echo 'domain = "apps.example.org"' | nomad-lite operator publishing apply -
-git() {{ command {" ".join(GIT)} "$@"; }}
+DOMAIN = """echo 'domain = "apps.example.org"' | nomad-lite operator publishing apply -"""
+APPLICATION = f"""git() {{ command {" ".join(GIT)} "$@"; }}
 mkdir "$HOME/shop" && cd "$HOME/shop"
 echo from the Dockerfile > index.html
 printf 'FROM base:1\\nCOPY index.html /www/\\nEXPOSE 8000\\nSTOPSIGNAL SIGKILL\\nCMD ["httpd", "-f", "-p", "8000", "-h", "/www"]\\n' > Dockerfile
@@ -86,18 +86,22 @@ def deploying():
               filled_in=[("nomad-lite deploy -host", "cd ../site; nomad-lite deploy -host"),
                          ("nomad-lite deploy -schedule", "cd ../report; nomad-lite deploy -schedule")]),
         "visit -H 'Host: www.example.org' localhost",
+        'mkdir "$HOME/blog" && cd "$HOME/blog" && cp ../shop/{Dockerfile,index.html} .', *page("deploy-data.md"),
     ]
 
 
 @needs_namespaces
 @pytest.mark.skipif(bool(usable("docker")) or not shutil.which("skopeo") or not os.path.isdir("/usr/lib/postgresql"), reason="needs docker, skopeo and PostgreSQL")
-def test_the_pages_run():
+def test_the_pages_run(monkeypatch):
+    monkeypatch.setattr("manual_pages.LONGEST_S", "400")
     images = f"tar -C image -c . | docker import - base:1\ndocker load -i {official_images.postgres()}\n"
     said = run_script([
         INSTALLED.replace(MACHINE, MACHINE + DOCKERD + images + SETTINGS),
+        DOMAIN, "mkdir notes; cd notes",
+        *page("compose.md", filled_in=[("busybox", "base:1")], meanwhile=[("nomad-lite deploy", "visit -H 'Host: notes.apps.example.org' localhost")]), "cd",
         # A response shows that the containers are running sooner than the deployment does.
-        COMPOSE, *page("compose.md", filled_in=[("job run shop.nomad.hcl\n", "job run -detach shop.nomad.hcl; visit 10.0.0.5:8080\n")]), WITH_A_VOLUME,
-        *page("docker.md", filled_in=[("alpine:3", "base:1")]), "until nomad-lite job logs hello | grep hello; do sleep 0.1; done",
+        COMPOSE, *page("compose-rules.md", filled_in=[("job run shop.nomad.hcl\n", "job run -detach shop.nomad.hcl; visit 10.0.0.5:8080\n")]),
+        WITH_A_VOLUME, *page("containers.md", filled_in=[("alpine:3", "base:1")]), "until nomad-lite job logs hello | grep hello; do sleep 0.1; done",
         "mkdir items; echo one > items/1.in; nomad-lite job submit -wait -image base:1 -upload items -each '*.in' -collect '*.out' 'read x < {}; echo $x > {}.out'",
         "grep one items/1.in.out; nomad-lite job submit -wait -image base:1 busybox echo in a container",
         *web_app(), "nomad-lite job stop -detach -purge shop; nomad-lite var purge nomad/jobs/shop",
@@ -106,6 +110,6 @@ def test_the_pages_run():
     for wanted in (
         "\nfrom the database\n", "\nin a container\n", "\nvisits: 1\n", "\nhttp://shop.apps.example.org/\n", "\nfrom the Dockerfile\n",
         "\nhttp://shop-fix-cart.apps.example.org/\n", "\nremote: http://shop.apps.example.org/", "\nfrom git\n", '"shop:1"',
-        "report, version 0: runs at 30 3 * * *", "from the site\n",
+        "report, version 0: runs at 30 3 * * *", "from the site\n", "\nMy first note\n", " notes_data ", "\nhttp://blog.apps.example.org/\n", "\npostgres",
     ):
         assert wanted in said, f"{wanted}\n{said}"

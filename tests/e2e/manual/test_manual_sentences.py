@@ -106,6 +106,8 @@ TYPED = [
 # The page whose blocks have the same command, or the test that has what it needs.
 ELSEWHERE = {
     "agent -config": "tests/e2e/manual_pages.py",
+    "job pause -end": "docs/guides/queue.md",
+    "job submit -here": "tests/e2e/manual/test_manual_batch.py",
     "job dispatch -wait": "docs/guides/volumes.md",
     "volume move NAME NODE": "tests/e2e/volumes/test_host_volumes.py",
     "volume move -cancel NAME": "tests/e2e/volumes/test_host_volumes.py",

@@ -1,15 +1,14 @@
 """Runs the pages about CSI volumes and backups, each on an installed machine with the page's prerequisites."""
-import os
 import re
-import shutil
 
 import pytest
 from backup_support import TIMEOUT
 from engines import usable
 from harness import E2E, ROOT
-from manual.test_manual import file_of, needs_namespaces
+from manual.test_manual import needs_namespaces
 from manual.test_manual_containers import DOCKERD, page
 from manual_pages import INSTALLED, MACHINE, OTHER_MACHINE, block_of, run_script, writing
+from postgres_support import IS_USABLE, PROGRAMS
 
 pytestmark = needs_namespaces
 
@@ -77,19 +76,15 @@ def test_csi_volumes():
     )
 
 
-# The folder that both clusters have, at the path that the page gives to restic. The second may only read it.
+# The directory that both clusters have, at the path of the guide. The second may only read it.
 SHARED = """mount -t tmpfs none /srv
 mkdir /srv/shared
-shared() { printf 'client {\\nhost_volume "shared" {\\npath = "/srv/shared"\\nread_only = %s\\n}\\n}\\n' $1; }
-shared false > /etc/nomad.d/shared.hcl
-shared true > other/etc/nomad.d/shared.hcl
+printf 'client {\\nhost_volume "shared" {\\npath = "/srv/shared"\\nread_only = true\\n}\\n}\\n' > other/etc/nomad.d/shared.hcl
 PS4='+ $SECONDS s: '
 """
 # A node finds restic a moment after it is ready.
-STORE = file_of("outputs.md", "store.hcl") + """nomad-lite operator store apply store.hcl
-until nomad-lite node status -self | grep -q '^Driver Status.*volume_backup'; do sleep 0.1; done
-"""
-# The reader's job: PostgreSQL with the database and the user that the page's `before` names.
+RESTIC_FOUND = "until nomad-lite node status -self | grep -q '^Driver Status.*volume_backup'; do sleep 0.1; done\n"
+# The reader's job: a PostgreSQL that `deploy` did not make.
 DATABASE = writing("db.nomad.hcl", """job "db" {
   update {
     min_healthy_time = "10ms"
@@ -98,17 +93,20 @@ DATABASE = writing("db.nomad.hcl", """job "db" {
     volume "data" {
       type   = "host"
       source = "db"
+      create = true
     }
     task "postgres" {
       run = <<-END
-        PATH=$(echo /usr/lib/postgresql/*/bin):$PATH
-        [ -d /data/pg ] || initdb --no-sync --wal-segsize=1 -D /data/pg -U postgres
-        exec postgres -D /data/pg -h "" -k /tmp -c fsync=off
+        [ -d $PGDATA ] || initdb --no-sync --wal-segsize=1 -U postgres
+        exec postgres -h "" -k /tmp -c fsync=off
       END
       kill_signal  = "SIGINT"
       kill_timeout = "60s"
       env {
+        PATH   = "PROGRAMS:/usr/bin:/bin"
+        PGDATA = "/data/pg"
         PGHOST = "/tmp"
+        PGUSER = "postgres"
       }
       volume_mount {
         volume      = "data"
@@ -117,48 +115,46 @@ DATABASE = writing("db.nomad.hcl", """job "db" {
     }
   }
 }
-""") + """sql() { nomad-lite alloc exec -i=false -t=false -job db psql -U postgres -qAt -v ON_ERROR_STOP=1 "$@"; }
+""".replace("PROGRAMS", PROGRAMS)) + """sql() { nomad-lite alloc exec -i=false -t=false -job db psql -qAt -v ON_ERROR_STOP=1 "$@"; }
 answers() { until sql -c '' 2> /dev/null; do sleep 0.1; done; }
 folder() { nomad-lite volume status -type host $(nomad-lite volume status -type host | awk -v name=$1 '$2 == name { print $1 }') | sed -n 's/^Host Path *= //p'; }
-dumped() { echo "$1 has: $(grep -x 'order of .*' $2/dump.sql)"; }
+stored() { echo "$1 has: $(grep -rahom 1 'order of monday' $2 | sort -u)"; }
 nomad-lite job run db.nomad.hcl
 answers
-sql -c 'create database app'
-sql app -c "create table orders as select 'order of monday' as name"
-"""
-MISHAP = """sql app -c "update orders set name = 'order of nobody'"
+sql -c "create table orders as select 'order of monday' as name" -c checkpoint
+""" + RESTIC_FOUND
+MISHAP = """before_the_mishap=$(date -u +%FT%T.%6NZ)
+sql -c "update orders set name = 'order of nobody'"
 """
 RESTORED = """answers
-echo "the database has: $(sql app -c 'table orders')"
-# As the page advises, the dump is loaded.
-sql -c 'create database loaded'
-sql loaded -f /data/dump.sql
-echo "the loaded dump has: $(sql loaded -c 'table orders')"
+echo "the database has: $(sql -c 'table orders')"
 """
-SECOND_CLUSTER = """dumped 'the copy' "$(folder db-copy)"
+SECOND_CLUSTER = """stored 'the copy' "$(folder db-copy)"
 nomad-lite job stop -detach db
 other nomad-lite install > other-install.log
 start_other node status -self
 nomad-lite() { other nomad-lite "$@"; }
 until ready; do sleep 0.1; done
-""" + STORE
-AT_LAST = """dumped 'the other cluster' "$(folder db | grep "^$HOME/other/")"
-dumped 'restic alone' files
+nomad-lite operator store apply store.hcl
+""" + RESTIC_FOUND
+AT_LAST = """stored 'the other cluster' "$(folder db | grep "^$HOME/other/")"
+stored 'restic alone' files
 """
 
 
-@pytest.mark.skipif(not shutil.which("restic") or not os.path.isdir("/usr/lib/postgresql"), reason="needs restic and PostgreSQL")
+@pytest.mark.skipif(not IS_USABLE, reason="needs root, restic and PostgreSQL")
 def test_backups(monkeypatch):
     # restic runs many times, at the lowest priority.
-    monkeypatch.setattr("manual_pages.LONGEST_S", str(2 * TIMEOUT))
-    lines = page("backups.md", meanwhile=[
-        ("nomad-lite volume create", DATABASE),
-        ("nomad-lite volume backup db", MISHAP),
-        ("nomad-lite job stop db", RESTORED),
-        ("nomad-lite volume restore -create -from", SECOND_CLUSTER),
+    monkeypatch.setattr("manual_pages.LONGEST_S", str(3 * TIMEOUT))
+    said = run_script([
+        INSTALLED.replace(MACHINE, MACHINE + OTHER_MACHINE + SHARED),
+        *page("backups.md", meanwhile=[("nomad-lite cluster backup -key", DATABASE)]),
+        MISHAP,
+        *page("restore.md", filled_in=[("-replace db", "-replace -time $before_the_mishap db")], meanwhile=[("nomad-lite job stop db", RESTORED)]),
+        *page("restore-rules.md", meanwhile=[("nomad-lite operator store key > backup.key", SECOND_CLUSTER)]),
+        AT_LAST,
     ])
-    said = run_script([INSTALLED.replace(MACHINE, MACHINE + OTHER_MACHINE + SHARED), STORE, *lines, AT_LAST])
     assert_said(
         said, "Scheduled backups of .*; the next is at", r"\nLast Backup += 20.*\nLast Verified += 20",
-        *(f"\n{place} has: order of monday\n" for place in ("the database", "the loaded dump", "the copy", "the other cluster", "restic alone")),
+        *(f"\n{place} has: order of monday\n" for place in ("the database", "the copy", "the other cluster", "restic alone")),
     )

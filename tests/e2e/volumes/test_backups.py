@@ -15,12 +15,12 @@ import harness
 import pytest
 from backup_support import TIMEOUT, backup_agent, bytes_below, shell, static_volumes, wait_status
 from driver_support import wait_driver
-from harness import ROOT, ApiError, Cluster, until
-from manual_pages import steps
+from harness import ApiError, Cluster, until
+from manual_pages import page_path, steps
 from marks import needs_exec
 from s3_server import KEY, SECRET, S3Server
 
-PAGE = list(steps(Path(ROOT, "docs", "guides", "backups.md").read_text(encoding="utf-8")))
+PAGE = [step for name in ("backups.md", "restore.md", "backup-rules.md", "restore-rules.md") for step in steps(page_path(name).read_text(encoding="utf-8"))]
 NOBODY = 65534
 MIB = 1 << 20
 
@@ -61,7 +61,7 @@ EOF
 
 
 def of_the_page(words):
-    """Returns the page's only block that contains this text."""
+    """Returns the only block of the pages about backups that contains this text."""
     (text,) = [text for _, text in PAGE if words in text]
     return text
 

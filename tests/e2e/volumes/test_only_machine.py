@@ -46,7 +46,7 @@ def deploy(cluster, s3, folder, database):
     until("the automatic cluster backup", lambda: machine.get("/v1/cluster/backup")["Backups"], TIMEOUT)
     database.sql("insert into orders values ('after the cluster backup')")
     wait_restorable(lambda: machine.get(f"/v1/volume/backup/{database.volume}"))
-    words = shlex.split(block_of("recovery.md", "sudo ./nomad-lite install -restore"))[2:]
+    words = shlex.split(block_of("lost-servers.md", "sudo ./nomad-lite install -restore"))[2:]
     return machine, [str(folder / word) if (folder / word).is_file() else word for word in words]
 
 
