@@ -297,7 +297,7 @@ grep -q 'driver *= "exec"' <<< $file
     "docs/reference/backup-rules.md": {"before": SHARED_STORE},
     "docs/guides/jobs.md": {},
     "docs/guides/job-lives.md": {},
-    "docs/guides/monitoring.md": {},
+    "docs/guides/monitoring.md": {"after": "promtool check config prometheus.yml"},
     "docs/guides/web-interface.md": {},
     "docs/guides/nodes.md": {"meanwhile": [("nomad-lite job run board", AS_THE_TASK)]},
     "docs/reference/drivers.md": {
@@ -393,7 +393,7 @@ WANTED = {
     "docs/tutorials/nightly.md": ["exporting users", "exporting orders", r"report +all tables are exported"],
     "docs/guides/queue.md": ["limit on parallel runs", "Stopped 5 child jobs", "CPU Seconds", "fitting b.csv"],
     "docs/guides/jobs.md": ["Job validation successful", r"(\nfiles +10\.0\.0\.5:\d+ .*){2}"],
-    "docs/guides/monitoring.md": ["nomad_raft_is_leader"],
+    "docs/guides/monitoring.md": ["\nnomad_raft_is_leader", "SUCCESS"],
     "docs/guides/web-interface.md": [r"https://\S+\?ott="],
     "docs/guides/from-cron.md": [r"\nworking on mail\n"],
     "docs/guides/volumes.md": [r"(?s)\n1 lines\n.*\n2 lines\n"],

@@ -17,7 +17,7 @@ RUN_BY = {
 # What the settings of an agent begin with, and what stands around them.
 SETTINGS = {
     r"(client|server|telemetry|notify|consul|consul_api|acl|plugin) ": "%s",
-    r"filter ": "audit {\n%s}\n",
+    r"(filter|sink) ": "audit {\n%s}\n",
     r"apm ": "autoscaler {\n%s}\n",
     r"title = ": 'notify "text" {\ntype = "command"\ncommand = ["/bin/cat"]\n%s}\n',
 }
