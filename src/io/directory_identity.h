@@ -7,8 +7,10 @@
 
 #include <algorithm>
 #include <array>
+#include <cinttypes>
 #include <cstdint>
 #include <cstdio>
+#include <string>
 #include <string_view>
 
 namespace nl::io {
@@ -62,6 +64,54 @@ struct DirectoryIdentity {
     /// A file server has the directory on a disk of its own.
     bool matches(const DirectoryIdentity& other) const {
         return inode == other.inode && (disk == other.disk || disk == 0 || other.disk == 0);
+    }
+};
+
+/// Tells a missing file system from a deleted directory. Device numbers may change with each boot,
+/// so a file system is known by its type and its top directory.
+struct FileSystemIdentity {
+    /// The mount point, or a subvolume below it.
+    std::string top{};
+    DirectoryIdentity identity{};
+    std::uint64_t type{};
+
+    static FileSystemIdentity at(const std::string& top) {
+        struct statfs system{};
+        ::statfs(top.c_str(), &system);
+        return {top, DirectoryIdentity::of(top.c_str()), static_cast<std::uint32_t>(system.f_type)};
+    }
+
+    std::string str() const {
+        return std::to_string(identity.inode) + " " + std::to_string(identity.disk) + " " +
+               std::to_string(type) + " " + top;
+    }
+
+    /// The result for an invalid text holds no directory.
+    static FileSystemIdentity parse(const char* text) {
+        FileSystemIdentity out;
+        int size = 0;
+        constexpr const char* kFormat = "%" SCNu64 " %" SCNu64 " %" SCNu64 " %n";
+        if (std::sscanf(text, kFormat, &out.identity.inode, &out.identity.disk, &out.type, &size) ==
+            3) {
+            out.top = text + size;
+        }
+        return out;
+    }
+
+    /// Returns true if this file system is mounted, and is where the directory is or would be.
+    bool holds(std::string directory, bool is_same_machine) const {
+        struct stat mounted{};
+        const FileSystemIdentity found = at(top);
+        if (::stat(top.c_str(), &mounted) != 0 || found.type != type ||
+            found.identity.inode != identity.inode ||
+            (!is_same_machine && found.identity.disk != identity.disk)) {
+            return false;
+        }
+        struct stat nearest{};
+        while (::stat((directory + "/").c_str(), &nearest) != 0 && directory.contains('/')) {
+            directory.resize(directory.rfind('/'));
+        }
+        return nearest.st_dev == mounted.st_dev;
     }
 };
 

@@ -8,6 +8,7 @@
 #include "sched/feasible/feasible.h"
 #include "sched/feasible/operators.h"
 #include "sched/feasible/quota_use.h"
+#include "sched/place/submitter_items.h"
 #include "state/queries/sticky_disks.h"
 
 #include <fmt/format.h>
@@ -524,7 +525,9 @@ private:
         if (!quota) {
             return;
         }
-        state::HeldResources more{.sum = state::sum_of(group_), .cores = cores_asked(group_)};
+        state::HeldResources more{
+            .sum = state::sum_of(group_), .millicores = millicores_asked(group_)
+        };
         for (const model::Task& task : group_.tasks) {
             if (task.resources) {
                 for (const auto& request : task.resources->devices) {
@@ -637,7 +640,7 @@ private:
                     // That is said already.
                     return std::nullopt;
                 }
-                NodeUse use(node);
+                NodeUse use(node, gives_item_cores(snapshot_, node));
                 for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
                     if (alloc.holds_resources() && !would_go(alloc) &&
                         alloc.own_resources() != nullptr) {

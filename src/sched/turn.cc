@@ -32,7 +32,9 @@ Reservation reservation_for(const model::Plan& plan, const state::Snapshot& snap
                                               : state::HeldResources{.sum = state::sum_of(*group)};
         NodeReservation& here = by_node[placement.node_id];
         here.takes.node = placement.node_id;
-        here.takes.cpu += held.sum.cpu;
+        // A quota also counts the MHz of items, which take none from their node.
+        here.takes.cpu +=
+            placement.resources ? state::sum_of(*placement.resources).cpu : held.sum.cpu;
         here.takes.memory_mb += held.sum.memory_mb;
         here.takes.disk_mb += held.sum.disk_mb;
         ++here.takes.allocs;

@@ -22,6 +22,12 @@ namespace nl::sched {
 inline constexpr std::string_view kReservedDimension = "capacity reserved for a waiting job";
 /// The exhausted dimension of a job whose capacity was taken by concurrent plans.
 inline constexpr std::string_view kContendedDimension = "capacity taken by other jobs";
+/// Starts the exhausted dimension of a node that has capacity, but not in addition to that of a
+/// failed service (state/queries/kept_rooms.h). The service's name follows.
+inline constexpr std::string_view kKeptRoomDimension = "room that is kept for the service ";
+/// The constraint that filters the nodes which a job avoids (model/runs/node_faults.h).
+inline constexpr std::string_view kFaultyNodeConstraint =
+    "the job's directory or account is missing";
 /// The constraint that holds back the children of a paused job.
 inline constexpr std::string_view kPausedConstraint = "parent job is paused";
 
@@ -60,8 +66,18 @@ struct Turn {
     bool is_forecast{};
     /// Of a forecast: allocations to treat as if they had ended.
     std::vector<Uuid> ended{};
+    /// Of a forecast: it ignores the faults of nodes and the room of failed services, which pass.
+    bool is_eventual{};
 
-    NL_FIELDS(Turn, (1, behind), (2, quota), (3, reservations), (4, is_forecast), (5, ended))
+    NL_FIELDS(
+        Turn,
+        (1, behind),
+        (2, quota),
+        (3, reservations),
+        (4, is_forecast),
+        (5, ended),
+        (6, is_eventual)
+    )
 };
 
 /// An allocation that holds resources and will end by itself.

@@ -26,6 +26,7 @@
 //        continuous archiving and restore tests; gangs and paused parents; planned replacements
 //    10  owners, deadlines and results of planned replacements; records of finished items
 //    11  jobs that run as their submitter, with their environments and their owners' namespaces
+//    12  their items share cores with other jobs, and return to the queue after a node's fault
 
 #include "state/snapshot.h"
 
@@ -35,7 +36,7 @@
 namespace nl::state {
 
 /// The highest level that this binary supports.
-inline constexpr std::uint64_t kFeatureLevel = 11;
+inline constexpr std::uint64_t kFeatureLevel = 12;
 /// Ends every error about a feature that needs a higher level than the cluster's.
 inline constexpr const char* kRaiseLevelAdvice =
     "upgrade all servers, then run `nomad-lite cluster upgrade -finalize`";
@@ -195,6 +196,17 @@ inline bool has_cluster_conditions(const Snapshot& snapshot) {
 /// Jobs may run as their submitter. Older servers would not protect a member's namespace.
 inline bool has_submitter_jobs(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 11;
+}
+
+/// Items that run as their submitter may have model::ItemCores, fractions of a core, and a memory
+/// limit above their reservation.
+inline bool has_item_cores(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 12;
+}
+
+/// Such items may return to the queue, and their jobs' summaries may have model::NodeFault.
+inline bool has_node_faults(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 12;
 }
 
 }  // namespace nl::state

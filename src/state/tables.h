@@ -156,6 +156,16 @@ struct AssignedAllocByNode : AllocByNode {
         return AllocView(row).holds_resources() && AllocView(row).own_resources() != nullptr;
     }
 };
+/// Those of services that have failed, and that nothing has replaced yet.
+struct FailedServiceAllocByNode : AllocByNode {
+    static bool has(const AllocRow& row) {
+        if (row.client != model::AllocClientStatus::Failed || AllocView(row).server_terminal()) {
+            return false;
+        }
+        const std::string& type = AllocView(row).job().type;
+        return type == "service" || type == "system";
+    }
+};
 struct AllocByEval {
     using Key = OwnedKey;
     static Key key(const AllocRow& row) { return Key::of(row.origin->eval_id, row.id); }
@@ -177,6 +187,7 @@ using AllocTable = Table<
     AllocByJob,
     AllocByNode,
     AssignedAllocByNode,
+    FailedServiceAllocByNode,
     AllocByEval,
     AllocByDeployment,
     ArrayItemByName,

@@ -37,6 +37,7 @@ void HeldResources::add(const HeldResources& other, std::int64_t sign) {
     sum.memory_max_mb += sign * other.sum.memory_max_mb;
     sum.disk_mb += sign * other.sum.disk_mb;
     cores += sign * other.cores;
+    millicores += sign * other.millicores;
     for (const auto& [name, percent] : other.devices) {
         std::int64_t& here = devices[name];
         here += sign * percent;
@@ -51,6 +52,10 @@ HeldResources held_by(const model::AllocatedResources& resources) {
     held.sum = sum_of(resources);
     for (const auto& [name, task] : resources.tasks) {
         held.cores += task.cpu ? static_cast<std::int64_t>(task.cpu->reserved_cores.size()) : 0;
+        if (task.cpu && task.cpu->item_cores) {
+            held.sum.cpu += task.cpu->item_cores->cpu_shares;
+            held.millicores += task.cpu->item_cores->millicores;
+        }
         for (const auto& device : task.devices) {
             std::int64_t& sum =
                 held.devices[fmt::format("{}/{}/{}", device.vendor, device.type, device.name)];

@@ -20,10 +20,16 @@ namespace nl::state {
 struct HeldResources {
     ResourceSum sum{};
     std::int64_t cores{};
+    /// Those of model::ItemCores, in addition to `cores`.
+    std::int64_t millicores{};
     /// By "vendor/type/name", in hundredths of a device. No zeros.
     std::map<std::string, std::int64_t, std::less<>> devices{};
 
     void add(const HeldResources& other, std::int64_t sign);
+    std::int64_t all_millicores() const { return cores * model::kMillicoresPerCore + millicores; }
+    std::int64_t cores_rounded_up() const {
+        return (all_millicores() + model::kMillicoresPerCore - 1) / model::kMillicoresPerCore;
+    }
     friend bool operator==(const HeldResources&, const HeldResources&) = default;
 };
 /// What the allocation holds while it lives.

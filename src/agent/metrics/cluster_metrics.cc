@@ -143,7 +143,7 @@ void add_quotas(
             }
         };
         resource("cpu", held.sum.cpu, limits.cpu);
-        resource("cores", held.cores, limits.cores);
+        resource("cores", held.cores_rounded_up(), limits.cores);
         resource("memory_mb", held.sum.memory_mb, limits.memory_mb);
         resource("memory_max_mb", held.sum.memory_max_mb, limits.memory_max_mb);
     }

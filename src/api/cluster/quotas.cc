@@ -56,7 +56,9 @@ private:
     ) {
         if (limit && *limit != 0) {
             NL_ASSERT(use_.lines()[next_].what == what);
-            used = use_.used()[next_++];
+            const std::int64_t unit =
+                what == sched::QuotaLine::What::Cores ? model::kMillicoresPerCore : 1;
+            used = (use_.used()[next_++] + unit - 1) / unit;
         }
     }
 
@@ -86,7 +88,7 @@ model::QuotaUsage usage_of(const Context& context, const model::QuotaSpec& quota
         model::QuotaResources& r = used.region_limit.ensure();
         // Told whether they are limited or not.
         r.cpu = held.sum.cpu;
-        r.cores = held.cores;
+        r.cores = held.cores_rounded_up();
         r.memory_mb = held.sum.memory_mb;
         r.memory_max_mb = held.sum.memory_max_mb;
         amounts.fill(*limit.region_limit, r);

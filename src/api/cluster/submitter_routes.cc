@@ -8,35 +8,57 @@
 #include "api/status.h"
 #include "model/runs/steps.h"
 #include "model/runs/submitter.h"
+#include "sched/place/submitter_items.h"
 #include "state/commands/settings.h"
+#include "state/queries/kept_rooms.h"
 #include "state/queries/trusted_nodes.h"
+#include "state/uses.h"
 #include "wire/value_json.h"
 
 namespace nl::api {
 namespace {
 
-/// Adds the node's cores, and the whole cores and the memory that its services leave to batch work.
-void add_batch_capacity(const model::Node& node, const state::Snapshot& state, Value::Map& out) {
+/// Returns what services hold on the node, or keep there after a failure.
+state::HeldResources held_by_services(const model::Node& node, const Context& context) {
+    state::HeldResources held;
+    for (const state::AllocView alloc : context.state.allocs_of_node(node.id)) {
+        if (alloc.holds_resources() && !model::runs_to_completion(alloc.job(), alloc.group())) {
+            held.add(state::held_by(alloc), 1);
+        }
+    }
+    for (const state::KeptRoom& room : state::kept_rooms(context.state, node.id, context.wall)) {
+        state::HeldResources kept = state::held_by(room.alloc);
+        kept.sum = room.takes;
+        held.add(kept, 1);
+    }
+    return held;
+}
+
+/// Adds the node's cores, and the resources that its services leave to batch work.
+void add_batch_capacity(const model::Node& node, const Context& context, Value::Map& out) {
     if (!node.node_resources || !node.node_resources->cpu || !node.node_resources->memory) {
         return;
     }
     const auto& cpu = *node.node_resources->cpu;
-    std::int64_t mhz = cpu.cpu_shares;
-    std::int64_t memory = node.node_resources->memory->memory_mb;
-    if (const auto& reserved = node.reserved_resources) {
-        mhz -= reserved->cpu ? reserved->cpu->cpu_shares : 0;
-        memory -= reserved->memory ? reserved->memory->memory_mb : 0;
+    const state::Slot slot = context.state.node_slot(node.id);
+    const state::NodeChunk& capacity = context.state.columns().chunk_of(slot);
+    const std::uint32_t place = state::Columns::place_of(slot);
+    const state::HeldResources held = held_by_services(node, context);
+    const std::int64_t mhz = capacity.cpu.at(place) - held.sum.cpu;
+    const std::int64_t idle_cores =
+        cpu.cpu_shares > 0 ? mhz * cpu.total_cpu_cores / cpu.cpu_shares : 0;
+    const std::int64_t unreserved_cores = std::ssize(cpu.reservable_cpu_cores) - held.cores;
+    const bool shares_cores = sched::gives_item_cores(context.state, node);
+    std::int64_t gpus = 0;
+    for (const model::NodeDeviceResource& device : node.node_resources->devices) {
+        gpus += device.type == "gpu" ? std::ssize(device.instances) : 0;
     }
-    for (const state::AllocView alloc : state.allocs_of_node(node.id)) {
-        if (alloc.holds_resources() && !model::runs_to_completion(alloc.job(), alloc.group())) {
-            mhz -= alloc.takes().cpu;
-            memory -= alloc.takes().memory_mb;
-        }
-    }
-    const std::int64_t cores = cpu.total_cpu_cores;
-    out["Cores"] = cores;
-    out["FreeCores"] = cpu.cpu_shares > 0 ? mhz * cores / cpu.cpu_shares : 0;
-    out["FreeMemoryMB"] = memory;
+    out["Cores"] = cpu.total_cpu_cores;
+    out["SharesCores"] = shares_cores;
+    out["FreeCores"] = shares_cores ? unreserved_cores : std::min(unreserved_cores, idle_cores);
+    out["FreeMemoryMB"] = capacity.memory.at(place) - held.sum.memory_mb;
+    out["FreeDiskMB"] = capacity.disk.at(place) - held.sum.disk_mb;
+    out["GPUs"] = gpus;
 }
 
 Value submitter_nodes(const Context& context) {
@@ -53,6 +75,7 @@ Value submitter_nodes(const Context& context) {
             {"Hostname", attribute("unique.hostname")},
             {"NodePool", node.node_pool},
             {"Ready", node.status == model::NodeStatus::Ready},
+            {"Ineligible", node.scheduling_eligibility != model::NodeEligibility::Eligible},
             {"Local", node.id == (member ? member->node : context.agent->node_id)},
             {"Trusted", state::is_trusted_node(context.state, node.id)},
             {"Group", attribute(model::kTeamGroupAttribute)},
@@ -60,7 +83,7 @@ Value submitter_nodes(const Context& context) {
             {"Unenforced", attribute(model::kUnenforcedAttribute)},
             {"Shares", attribute(model::kSharesAttribute)},
         };
-        add_batch_capacity(node, context.state, one);
+        add_batch_capacity(node, context, one);
         nodes.emplace_back(std::move(one));
     }
     return nodes;

@@ -35,7 +35,7 @@ constexpr std::pair<std::string_view, std::string_view> kSubmitterFields[] = {
     {"Tasks", "Name Driver Config Resources RestartPolicy KillTimeout KillSignal LogConfig Identity"
     },
     {"Identity", "Name Audience"},
-    {"Resources", "CPU Cores MemoryMB Devices"},
+    {"Resources", "CPU Cores Millicores MemoryMB MemoryMaxMB Devices"},
 };
 
 bool is_unset_field(const Value& value) {
@@ -108,6 +108,27 @@ std::string_view unmet_member_rule(const model::Job& job, const Context& context
     return has_plain_names ? "" : "have the names that `job submit -here` gives it";
 }
 
+Result<void> check_item_resources(const model::Resources& asked, const Context& context) {
+    if ((asked.millicores != 0 || asked.memory_max_mb != 0) &&
+        !state::has_item_cores(context.state)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "an item cannot have a fraction of a core or MemoryMaxMB yet: {}",
+            state::kRaiseLevelAdvice
+        );
+    }
+    // Otherwise a member could take a node's memory without reserving it, and outside any quota.
+    const bool is_limit_near_reservation =
+        asked.memory_max_mb >= 0 && (asked.memory_max_mb <= model::kItemMemoryMbMin ||
+                                     asked.memory_max_mb / 2 <= asked.memory_mb);
+    if (!is_limit_near_reservation) {
+        return fail(
+            ErrorCode::InvalidArgument, "an item must reserve at least half of its memory limit"
+        );
+    }
+    return {};
+}
+
 }  // namespace
 
 Result<void> check_submitter_level(const Context& context) {
@@ -156,6 +177,9 @@ Result<void> check_submitter_job(const model::Job& job, const Context& context) 
     }
     if (const auto rule = is_owned ? unmet_member_rule(job, context) : ""; !rule.empty()) {
         return fail(ErrorCode::InvalidArgument, "a member's job must {}", rule);
+    }
+    if (const auto& resources = job.task_groups[0].tasks[0].resources) {
+        NL_TRY_VOID(check_item_resources(*resources, context));
     }
     return check_submitter_fields("Job", wire::to_value(job));
 }

@@ -17,6 +17,7 @@
 #include "state/features.h"
 #include "state/queries/attempts.h"
 #include "state/queries/items.h"
+#include "state/uses.h"
 #include "wire/json.h"
 
 #include <fmt/format.h>
@@ -161,7 +162,7 @@ Result<Look> running_jobs(const Context& c, const Query& query) {
                 token != nullptr ? token->name : model::namespace_owner(job.namespace_);
             running.start_time = alloc.create_time();
         }
-        running.cpu += alloc.takes().cpu;
+        running.cpu += state::held_by(alloc).sum.cpu;
         running.memory_mb += alloc.takes().memory_mb;
         running.start_time = std::min(running.start_time, alloc.create_time());
     }

@@ -77,6 +77,18 @@ CgroupRoot find_cgroups(const std::string& parent) {
     return {};
 }
 
+CgroupRoot item_cgroups(CgroupRoot root) {
+    root.parent += ".items";
+    return root;
+}
+
+CgroupRoot cgroups_of_instance(const CgroupRoot& root, const client::TaskId& id) {
+    CgroupRoot items = item_cgroups(root);
+    const bool is_item =
+        root.mode != CgroupMode::None && ::access(group_folder(items, id).c_str(), F_OK) == 0;
+    return is_item ? items : root;
+}
+
 std::vector<std::int64_t> parse_cores(const std::string& text) {
     std::vector<std::int64_t> out;
     std::istringstream parts(text);

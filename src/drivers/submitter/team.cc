@@ -79,13 +79,12 @@ Result<std::string> find_user_name(std::uint32_t uid) {
 Result<std::vector<std::uint32_t>> check_member(
     const std::string& group, const std::string& name, const std::string& uid
 ) {
-    const auto refuse = [&](const std::string& reason) {
-        return fail(ErrorCode::PermissionDenied, "user {} {}", name, reason);
-    };
+    const auto refuse = [&](const std::string& reason, ErrorCode code = ErrorCode::PermissionDenied
+                        ) { return fail(code, "user {} {}", name, reason); };
     std::vector<char> buffer;
     const auto account = look_up_account(::getpwnam_r, name.c_str(), buffer);
     if (!account) {
-        return refuse("does not exist");
+        return refuse("does not exist", ErrorCode::NotFound);
     }
     if (std::to_string(account->pw_uid) != uid) {
         return refuse(fmt::format("has UID {} instead of {}", account->pw_uid, uid));
@@ -100,7 +99,10 @@ Result<std::vector<std::uint32_t>> check_member(
     }
     std::vector<std::uint32_t> groups = groups_of_account(name, account->pw_gid);
     const auto team = find_group_id(group);
-    if (!team || std::ranges::count(groups, *team) == 0) {
+    if (!team) {
+        return refuse("is not a member, because " + team.error().message, ErrorCode::NotFound);
+    }
+    if (std::ranges::count(groups, *team) == 0) {
         return refuse(fmt::format("is not in the group \"{}\"", group));
     }
     return groups;

@@ -19,8 +19,9 @@ Result<std::uint32_t> find_group_id(const std::string& group);
 /// Errors: NotFound.
 Result<std::string> find_user_name(std::uint32_t uid);
 
-/// Returns the groups of a member, with the primary one first. Errors: PermissionDenied if the
-/// account is missing, has another UID, is root's, has expired, or is not in the team's group.
+/// Returns the groups of a member, with the primary one first. Errors: NotFound if the account or
+/// the team's group is missing, as while a directory service is down. PermissionDenied if the
+/// account has another UID, is root's, has expired, or is not in the team's group.
 Result<std::vector<std::uint32_t>> check_member(
     const std::string& group, const std::string& name, const std::string& uid
 );

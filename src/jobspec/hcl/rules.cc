@@ -91,6 +91,7 @@ constexpr Exception kNotInFiles[] = {
     {"Job", "version"},
     {"Job", "version_tag"},
     {"PeriodicConfig", "spec_type"},
+    {"Resources", "millicores"},
     {"ScalingPolicy", "create_index"},
     {"ScalingPolicy", "id"},
     {"ScalingPolicy", "modify_index"},

@@ -2,6 +2,7 @@
 #include "model/allocation/device_share.h"
 #include "model/job/change_modes.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitter.h"
 
 #include <algorithm>
 #include <map>
@@ -13,12 +14,20 @@ namespace {
 using model::Task;
 using model::TaskGroup;
 
-void check_resources(const model::Resources& r, Mistakes& out) {
+void check_resources(const model::Resources& r, std::string_view driver, Mistakes& out) {
     if (r.cores > 0 && r.cpu > 0) {
         out.add("Task can only ask for 'cpu' or 'cores' resource, not both.");
     }
     if (r.cores < 0) {
         out.add("cores value ({}) cannot be negative", r.cores);
+    }
+    const bool is_fraction = r.cores == 1 && r.millicores >= model::kItemMillicoresMin &&
+                             r.millicores < model::kMillicoresPerCore;
+    if (r.millicores != 0 && (!is_fraction || driver != model::kUserDriver)) {
+        out.add(
+            "Millicores must be from {} to 999, and is only for one core of `job submit -here`",
+            model::kItemMillicoresMin
+        );
     }
     Mistakes least;
     if (r.cpu < 1 && r.cores == 0) {
@@ -538,7 +547,7 @@ void check_task(const Task& task, const TaskGroup& group, const model::Job& job,
     check_stopping(task, group, job, out);
     if (task.resources) {
         Mistakes inner;
-        check_resources(*task.resources, inner);
+        check_resources(*task.resources, task.driver, inner);
         out.add_nested("", inner);
     } else {
         out.add("Missing task resources");

@@ -21,11 +21,27 @@
 
 namespace nl::model {
 
+/// The cores of an item of `job submit -here`, which it owns only among such items
+/// (docs/adr/0285-sharing-a-machine.md).
+struct ItemCores {
+    std::vector<std::int64_t> cores{};
+    /// What it takes of all of them together.
+    std::int64_t millicores{};
+    /// The same in MHz. Quotas and fair shares count it, but the node's capacity does not.
+    std::int64_t cpu_shares{};
+    /// Its weight in the kernel, where all other tasks together have 1024.
+    std::int64_t weight{};
+
+    NL_FIELDS(ItemCores, (1, cores), (2, millicores), (3, cpu_shares), (4, weight))
+};
+
 struct AllocatedCpuResources {
     std::int64_t cpu_shares{};
     std::vector<std::int64_t> reserved_cores{};
+    /// If it is set, the other fields are empty. Requires feature level 12.
+    Box<ItemCores> item_cores{};
 
-    NL_FIELDS(AllocatedCpuResources, (1, cpu_shares), (2, reserved_cores))
+    NL_FIELDS(AllocatedCpuResources, (1, cpu_shares), (2, reserved_cores), (3, item_cores))
 };
 
 struct AllocatedMemoryResources {

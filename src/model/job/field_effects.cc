@@ -68,7 +68,8 @@ bool resources_differ(const FieldScope& before, const FieldScope& after) {
     const Resources& b = after.task->resources ? *after.task->resources : none;
     return a.cpu != b.cpu || a.cores != b.cores || a.memory_mb != b.memory_mb ||
            a.memory_max_mb != b.memory_max_mb || a.devices != b.devices || a.numa != b.numa ||
-           a.secrets_mb != b.secrets_mb || networks_differ(a.networks, b.networks);
+           a.secrets_mb != b.secrets_mb || a.millicores != b.millicores ||
+           networks_differ(a.networks, b.networks);
 }
 
 /// The limits are given to the log writer when the task starts.

@@ -5,6 +5,8 @@
 // Unix epoch unless said otherwise; absent text is "". Plain values, no behaviour.
 
 #include "base/codec.h"
+#include "base/time.h"
+#include "base/uuid.h"
 #include "model/enums.h"
 
 #include <optional>
@@ -42,6 +44,29 @@ struct JobChildrenSummary {
     NL_FIELDS(JobChildrenSummary, (1, pending), (2, running), (3, dead))
 };
 
+/// A node on which a job's items could not start, because of its mounts or accounts
+/// (model/runs/node_faults.h).
+struct NodeFault {
+    Uuid node_id{};
+    std::string node_name{};
+    std::string reason{};
+    /// The first and the last of the failed starts in a row.
+    WallTime first_time{};
+    WallTime last_time{};
+    /// The job avoids the node until then.
+    WallTime retry_time{};
+
+    NL_FIELDS(
+        NodeFault,
+        (1, node_id),
+        (2, node_name),
+        (3, reason),
+        (4, first_time),
+        (5, last_time),
+        (6, retry_time)
+    )
+};
+
 struct JobSummary {
     std::string job_id{};
     std::string namespace_{};
@@ -51,6 +76,8 @@ struct JobSummary {
     Index modify_index{};
     /// The job's children start no new allocations.
     bool paused{};
+    /// At most one for each node. Requires feature level 12.
+    std::vector<NodeFault> node_faults{};
 
     NL_FIELDS(
         JobSummary,
@@ -60,7 +87,8 @@ struct JobSummary {
         (4, children),
         (5, create_index),
         (6, modify_index),
-        (7, paused)
+        (7, paused),
+        (8, node_faults)
     )
 };
 

@@ -87,6 +87,8 @@ struct NUMA {
     NL_FIELDS(NUMA, (1, affinity), (2, devices))
 };
 
+inline constexpr std::int64_t kMillicoresPerCore = 1000;
+
 template <template <class> class F>
 struct ResourcesOf {
     F<std::int64_t> cpu{};
@@ -99,6 +101,9 @@ struct ResourcesOf {
     std::vector<RequestedDeviceOf<F>> devices{};
     Box<NUMA> numa{};
     F<std::int64_t> secrets_mb{};
+    /// If it is not 0, a task of `job submit -here` needs only this part of its one core. Requires
+    /// feature level 12.
+    F<std::int64_t> millicores{};
 
     NL_FIELDS(
         ResourcesOf,
@@ -111,7 +116,8 @@ struct ResourcesOf {
         (7, networks),
         (8, devices),
         (9, numa),
-        (10, secrets_mb)
+        (10, secrets_mb),
+        (11, millicores)
     )
 };
 using Resources = ResourcesOf<Set>;

@@ -2,6 +2,7 @@
 // Jobs that run as their submitter (`job submit -here`, docs/adr/0280-submitters.md).
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -15,6 +16,13 @@ inline constexpr const char* kTeamGroupAttribute = "driver.user.group";
 inline constexpr const char* kAgentUidAttribute = "driver.user.uid";
 inline constexpr const char* kUnenforcedAttribute = "driver.user.unenforced";
 inline constexpr const char* kSharesAttribute = "driver.user.shares";
+/// Set by nodes that apply model::ItemCores, and a memory limit above the reservation.
+inline constexpr const char* kItemCoresAttribute = "driver.user.item_cores";
+
+/// The smallest fraction of a core that an item can have.
+inline constexpr std::int64_t kItemMillicoresMin = 10;
+/// The smallest default memory limit of an item.
+inline constexpr std::int64_t kItemMemoryMbMin = 64;
 
 /// The socket for a team's members, in the directory of `managed_tls`.
 inline constexpr const char* kMemberSocket = "/user.sock";

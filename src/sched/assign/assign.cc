@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "model/allocation/device_share.h"
+#include "model/runs/submitter.h"
 #include "sched/assign/devices.h"
 #include "sched/assign/ports.h"
 
@@ -62,6 +63,15 @@ const std::vector<std::int64_t>* reservable_cores(const model::Node& node) {
     return &node.node_resources->cpu->reservable_cpu_cores;
 }
 
+std::int64_t millicores_of(const model::Resources& asked) {
+    return asked.millicores > 0 ? asked.millicores : asked.cores * model::kMillicoresPerCore;
+}
+
+/// Returns what the item takes of each of its cores.
+std::int64_t millicores_per_core(const model::ItemCores& item) {
+    return std::min(item.millicores, model::kMillicoresPerCore);
+}
+
 }  // namespace
 
 std::int64_t cores_asked(const model::TaskGroup& group) {
@@ -70,6 +80,14 @@ std::int64_t cores_asked(const model::TaskGroup& group) {
         cores += task.resources ? task.resources->cores : 0;
     }
     return cores;
+}
+
+std::int64_t millicores_asked(const model::TaskGroup& group) {
+    std::int64_t sum = 0;
+    for (const auto& task : group.tasks) {
+        sum += task.resources ? millicores_of(*task.resources) : 0;
+    }
+    return sum;
 }
 
 bool needs_assignment(const model::TaskGroup& group) {
@@ -88,7 +106,8 @@ std::int64_t cpu_per_core(const model::Node& node) {
     return cpu.total_cpu_cores > 0 ? cpu.cpu_shares / cpu.total_cpu_cores : 0;
 }
 
-NodeUse::NodeUse(const model::Node& node) : node_(&node) {
+NodeUse::NodeUse(const model::Node& node, bool gives_item_cores)
+    : node_(&node), gives_item_cores_(gives_item_cores) {
     std::vector<std::uint16_t> reserved;
     if (node.reserved_resources && node.reserved_resources->networks) {
         add_port_ranges(node.reserved_resources->networks->reserved_host_ports, reserved);
@@ -152,6 +171,11 @@ void NodeUse::add(const model::AllocatedResources& resources) {
                 insert_sorted(cores_, core);
             }
         }
+        if (task.cpu && task.cpu->item_cores) {
+            for (const std::int64_t core : task.cpu->item_cores->cores) {
+                item_millicores_[core] += millicores_per_core(*task.cpu->item_cores);
+            }
+        }
         for (const auto& device : task.devices) {
             for (const auto& id : device.device_ids) {
                 const model::DeviceShare share = model::device_share(id);
@@ -160,6 +184,17 @@ void NodeUse::add(const model::AllocatedResources& resources) {
             }
         }
     }
+}
+
+bool NodeUse::conflicts(const model::AllocatedCpuResources& cpu) const {
+    const std::int64_t needed =
+        cpu.item_cores ? millicores_per_core(*cpu.item_cores) : model::kMillicoresPerCore;
+    const auto lacks_room = [&](std::int64_t core) {
+        const auto used = item_millicores_.find(core);
+        return has_sorted(cores_, core) ||
+               (used != item_millicores_.end() && used->second + needed > model::kMillicoresPerCore);
+    };
+    return std::ranges::any_of(cpu.item_cores ? cpu.item_cores->cores : cpu.reserved_cores, lacks_room);
 }
 
 bool NodeUse::conflicts(const model::AllocatedResources& resources) const {
@@ -185,9 +220,7 @@ bool NodeUse::conflicts(const model::AllocatedResources& resources) const {
                 }
             }
         }
-        if (task.cpu && std::ranges::any_of(task.cpu->reserved_cores, [&](std::int64_t core) {
-                return has_sorted(cores_, core);
-            })) {
+        if (task.cpu && conflicts(*task.cpu)) {
             return true;
         }
         for (const auto& device : task.devices) {
@@ -249,6 +282,18 @@ std::expected<std::vector<std::int64_t>, std::string> NodeUse::pick_cores(
     );
 }
 
+std::optional<std::int64_t> NodeUse::core_for_fraction(std::int64_t millicores) const {
+    std::optional<std::int64_t> best;
+    std::int64_t most = 0;
+    for (const auto& [core, used] : item_millicores_) {
+        if (used > most && used + millicores <= model::kMillicoresPerCore && !has_sorted(cores_, core)) {
+            best = core;
+            most = used;
+        }
+    }
+    return best;
+}
+
 std::expected<void, std::string> NodeUse::assign_cores(
     const model::TaskGroup& group, model::AllocatedResources& out
 ) const {
@@ -258,7 +303,7 @@ std::expected<void, std::string> NodeUse::assign_cores(
     std::vector<std::int64_t> free;
     if (const auto* all = reservable_cores(*node_); all != nullptr) {
         for (const std::int64_t core : *all) {
-            if (!has_sorted(cores_, core)) {
+            if (!has_sorted(cores_, core) && !item_millicores_.contains(core)) {
                 insert_sorted(free, core);
             }
         }
@@ -268,7 +313,12 @@ std::expected<void, std::string> NodeUse::assign_cores(
         if (wanted <= 0) {
             continue;
         }
+        const bool is_item = gives_item_cores_ && task.driver == model::kUserDriver;
+        const std::int64_t millicores = millicores_of(*task.resources);
         auto picked = pick_cores(free, *task.resources);
+        if (const auto shared = is_item ? core_for_fraction(millicores) : std::nullopt) {
+            picked = std::vector{*shared};
+        }
         if (!picked) {
             return std::unexpected(picked.error());
         }
@@ -276,6 +326,14 @@ std::expected<void, std::string> NodeUse::assign_cores(
             std::erase(free, core);
         }
         model::AllocatedCpuResources& cpu = out.tasks[task.name].cpu.ensure();
+        if (is_item) {
+            cpu.item_cores = model::ItemCores{
+                .cores = std::move(*picked),
+                .millicores = millicores,
+                .cpu_shares = cpu_per_core(*node_) * millicores / model::kMillicoresPerCore
+            };
+            continue;
+        }
         cpu.cpu_shares = cpu_per_core(*node_) * wanted;
         cpu.reserved_cores = std::move(*picked);
     }

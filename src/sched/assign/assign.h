@@ -13,6 +13,7 @@
 #include <expected>
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -28,11 +29,14 @@ bool needs_assignment(const model::TaskGroup& group);
 std::int64_t cores_asked(const model::TaskGroup& group);
 /// The cpu one of the node's cores stands for, in MHz; 0 if the node has no cores to reserve.
 std::int64_t cpu_per_core(const model::Node& node);
+/// The group's cores in thousandths, or only the fraction that an item of `job submit -here` needs.
+std::int64_t millicores_asked(const model::TaskGroup& group);
 
 /// What is taken on a node, by name. Small sorted lists: a node has few allocations.
 class NodeUse {
 public:
-    explicit NodeUse(const model::Node& node);
+    /// With `gives_item_cores`, tasks of `job submit -here` get model::ItemCores.
+    explicit NodeUse(const model::Node& node, bool gives_item_cores = false);
     void add(const model::AllocatedResources& resources);
 
     /// The group's resources on this node with everything named. Ports are drawn from `rng`.
@@ -73,6 +77,9 @@ private:
     std::expected<std::vector<std::int64_t>, std::string> pick_cores(
         std::span<const std::int64_t> free, const model::Resources& asked
     ) const;
+    /// Returns the fullest core that has other fractions and room for this one.
+    std::optional<std::int64_t> core_for_fraction(std::int64_t millicores) const;
+    bool conflicts(const model::AllocatedCpuResources& cpu) const;
     std::expected<void, std::string> assign_ports(
         const model::TaskGroup& group, model::AllocatedResources& out, Rng& rng
     ) const;
@@ -84,9 +91,12 @@ private:
     ) const;
 
     const model::Node* node_;
+    bool gives_item_cores_;
     std::vector<Address> addresses_;
     /// Sorted.
     std::vector<std::int64_t> cores_;
+    /// By core: the thousandths that items have of it.
+    std::map<std::int64_t, std::int64_t> item_millicores_;
     /// By instance ("vendor/type/name/id"): what is taken, in percent.
     std::map<std::string, std::int64_t, std::less<>> devices_;
     /// By network device: what tasks' own networks reserved, in Mbit/s.

@@ -60,7 +60,11 @@ void QuotaUse::add_lines(const Amounts& amounts, const std::string& pool) {
     const auto add = [&](QuotaLine::What what, const std::optional<std::int64_t>& limit) {
         // 0 is unlimited, and a negative limit allows nothing.
         if (limit && *limit != 0) {
-            lines_.push_back({what, std::max<std::int64_t>(*limit, 0), pool});
+            const std::int64_t unit =
+                what == QuotaLine::What::Cores ? model::kMillicoresPerCore : 1;
+            lines_.push_back(
+                {what, std::clamp<std::int64_t>(*limit, 0, INT64_MAX / unit) * unit, pool}
+            );
         }
     };
     add(QuotaLine::What::Cpu, amounts.cpu);
@@ -144,7 +148,7 @@ std::int64_t QuotaUse::amount(
         case QuotaLine::What::Cpu:
             return held.sum.cpu;
         case QuotaLine::What::Cores:
-            return held.cores;
+            return held.all_millicores();
         case QuotaLine::What::Memory:
             return held.sum.memory_mb;
         case QuotaLine::What::MemoryMax:
@@ -193,15 +197,17 @@ std::optional<std::string> QuotaUse::exceeded(const QuotaAmounts& more) const {
         if (!line.pool.empty()) {
             what += fmt::format(" in node pool \"{}\"", line.pool);
         }
-        if (line.device == nullptr) {
+        if (line.device == nullptr && line.what != QuotaLine::What::Cores) {
             return fmt::format("{} exhausted ({} needed > {} limit)", what, needed, line.most);
         }
-        constexpr auto kWhole = static_cast<double>(model::kWholeDevicePercent);
+        const auto whole = static_cast<double>(
+            line.device != nullptr ? model::kWholeDevicePercent : model::kMillicoresPerCore
+        );
         return fmt::format(
             "{} exhausted ({:g} needed > {:g} limit)",
             what,
-            static_cast<double>(needed) / kWhole,
-            static_cast<double>(line.most) / kWhole
+            static_cast<double>(needed) / whole,
+            static_cast<double>(line.most) / whole
         );
     }
     return std::nullopt;

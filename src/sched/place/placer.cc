@@ -6,6 +6,7 @@
 #include "model/csi_use.h"
 #include "sched/feasible/operators.h"
 #include "sched/place/placer_pass.h"
+#include "sched/place/submitter_items.h"
 #include "sched/reconcile/update_kind.h"
 #include "sched/turn.h"
 #include "state/queries/job_allocs.h"
@@ -84,6 +85,7 @@ Placer::Placer(
             withhold(reservation);
         }
     }
+    keep_rooms();
     const auto note = [&](const std::vector<model::Constraint>& constraints,
                           std::string_view group) {
         for (const auto& c : constraints) {
@@ -275,11 +277,19 @@ void Placer::take_back(const ExistingAlloc& alloc) {
 
 NodeUse Placer::make_use(std::uint32_t position, std::span<const Uuid> without) const {
     const model::Node& node = candidates_.node(position);
-    NodeUse use(node);
+    NodeUse use(node, gives_item_cores(snapshot_, node));
     for (const state::AllocView alloc : state::assigned_allocs(snapshot_, node.id)) {
         if (!released_.contains(alloc.id()) &&
             std::ranges::find(without, alloc.id()) == without.end()) {
             use.add(*alloc.own_resources());
+        }
+    }
+    if (const auto kept = kept_.find(position); kept != kept_.end()) {
+        for (const state::KeptRoom& room : kept->second) {
+            if (room.alloc.own_resources() != nullptr &&
+                std::ranges::find(without, room.alloc.id()) == without.end()) {
+                use.add(*room.alloc.own_resources());
+            }
         }
     }
     if (const auto given = assigned_.find(position); given != assigned_.end()) {
@@ -446,6 +456,9 @@ Placed Placer::commit(Pass& pass, std::uint32_t position, double score) {
         quota_.add(quota_.amounts(held, secrets_of(pass.group), &candidates_.node(position)), 1);
     }
     if (pass.assigned) {
+        weigh_item_cores(
+            *pass.assigned, candidates_.node(position), candidates_.columns.cpu_used[position]
+        );
         touched_.insert(position);
         // Made from what was given before, if it is made only now.
         use_of(position).add(*pass.assigned);
@@ -516,7 +529,7 @@ std::optional<Placed> Placer::place(const PlaceRequest& request) {
 }
 
 std::optional<Placed> Placer::find_place(Pass& p, const PlaceRequest& request) {
-    if (over_quota(p, {.sum = p.ask, .cores = p.cores})) {
+    if (over_quota(p, {.sum = p.ask, .millicores = p.millicores})) {
         return std::nullopt;
     }
     try_again_for(p);
@@ -552,7 +565,7 @@ std::optional<Placed> Placer::find_place(Pass& p, const PlaceRequest& request) {
 
 std::optional<Placed> Placer::place_on(std::uint32_t position, const PlaceRequest& request) {
     Pass& p = pass(*request.job, request.group);
-    if (over_quota(p, {.sum = p.ask, .cores = p.cores})) {
+    if (over_quota(p, {.sum = p.ask, .millicores = p.millicores})) {
         quota_reached_ = quota_.name();
         return std::nullopt;
     }

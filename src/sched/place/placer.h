@@ -17,6 +17,7 @@
 #include "sched/reconcile/reconcile.h"
 #include "sched/scheduler.h"
 #include "state/queries/job_allocs.h"
+#include "state/queries/kept_rooms.h"
 #include "state/snapshot.h"
 
 #include <cstdint>
@@ -177,6 +178,14 @@ private:
     /// Returns the number of nodes that would have capacity for the group without reservations.
     std::int64_t count_reserved(const Pass& pass) const;
 
+    // placer_items.cc
+
+    /// Withholds the room of failed services from a job that runs as its submitter.
+    void keep_rooms();
+    void avoid_faulty_nodes(Pass& pass) const;
+    /// Adds a dimension for each service without whose room the group would fit.
+    void explain_kept_rooms(const Pass& pass, model::AllocMetric& metric);
+
     // placer_home.cc
 
     /// The node that has an instance's data.
@@ -195,6 +204,7 @@ private:
     bool accept(Pass& pass, std::uint32_t position, const PlaceRequest& request);
     bool breaks_distinct(const Pass& pass, std::uint32_t position, std::string& why);
     NodeUse& use_of(std::uint32_t position);
+    /// `without` may also name the failed allocations of `kept_`.
     NodeUse make_use(std::uint32_t position, std::span<const Uuid> without) const;
     Placed commit(Pass& pass, std::uint32_t position, double score);
     std::optional<Placed> preempt(
@@ -247,6 +257,8 @@ private:
     std::map<std::uint32_t, NodeUse> uses_;
     /// What reservations withhold, by candidate.
     std::map<std::uint32_t, state::ResourceSum> withheld_;
+    /// The room of failed services, by candidate.
+    std::map<std::uint32_t, std::vector<state::KeptRoom>> kept_;
     /// The CSI volumes of the plan's placements, by candidate.
     std::map<std::uint32_t, CsiVolumes> planned_volumes_;
     DevicePacking packing_;

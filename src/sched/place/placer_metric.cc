@@ -161,6 +161,9 @@ model::AllocMetric Placer::explain(const model::Job& job, std::string_view group
     if (const std::int64_t reserved = m.nodes_exhausted > 0 ? count_reserved(p) : 0; reserved > 0) {
         m.dimension_exhausted[std::string(kReservedDimension)] = reserved;
     }
+    if (m.nodes_exhausted > 0) {
+        explain_kept_rooms(p, m);
+    }
     return m;
 }
 

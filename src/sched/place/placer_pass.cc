@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "sched/assign/devices.h"
 #include "sched/feasible/operators.h"
+#include "sched/place/submitter_items.h"
 #include "sched/reconcile/update_kind.h"
 #include "sched/place/items_per_core.h"
 
@@ -279,6 +280,7 @@ std::unique_ptr<Placer::Pass> Placer::make_pass(
         job, group, group_of(group.name), Feasibility(job, group, snapshot_, regexes_)
     );
     find_feasible(*pass);
+    avoid_faulty_nodes(*pass);
     pass->spread.emplace(make_spread(job, group, *pass));
     pass->assigns = needs_assignment(group);
     if (pass->assigns) {
@@ -289,11 +291,13 @@ std::unique_ptr<Placer::Pass> Placer::make_pass(
         return task.resources && !task.resources->devices.empty();
     });
     const std::uint32_t n = candidates_.size();
-    pass->cores = cores_asked(group);
-    if (const std::int64_t cores = pass->cores; cores > 0) {
+    pass->millicores = millicores_asked(group);
+    if (const std::int64_t cores = cores_asked(group); cores > 0) {
         pass->extra_cpu.assign(n, 0);
+        const bool is_item = runs_as_submitter(group);
         for (std::uint32_t i = 0; i < n; ++i) {
-            if (pass->feasible[i] != 0) {
+            if (pass->feasible[i] != 0 &&
+                !(is_item && gives_item_cores(snapshot_, candidates_.node(i)))) {
                 pass->extra_cpu[i] =
                     static_cast<std::int32_t>(cpu_per_core(candidates_.node(i)) * cores);
             }

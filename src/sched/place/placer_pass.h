@@ -53,7 +53,7 @@ struct Placer::Pass {
     bool asks_for_devices{false};
     model::AllocatedResources base;
     state::ResourceSum ask;
-    std::int64_t cores{0};
+    std::int64_t millicores{0};
     std::vector<std::int32_t> extra_cpu;
     bool ranks_devices{false};
     std::vector<double> devices;

@@ -244,7 +244,15 @@ bool Reconciler::place_vacant(GroupPass& pass, std::uint32_t index) {
         std::ranges::any_of(pass.all, has_succeeded)) {
         return false;
     }
-    place(pass.changes, {.group = pass.group.name, .name_index = index, .job = version});
+    PlaceRequest request{.group = pass.group.name, .name_index = index, .job = version};
+    Index newest;
+    for (const Alloc* alloc : pass.sorted.requeued) {
+        if (alloc->name_index == index && alloc->create_index > newest) {
+            newest = alloc->create_index;
+            request.tracker = *alloc->tracker;
+        }
+    }
+    place(pass.changes, std::move(request));
     ++pass.changes.counts.place;
     return true;
 }

@@ -127,6 +127,9 @@ bool Reconciler::is_older(const Alloc& alloc) const {
 
 void Reconciler::sort_finished(const model::TaskGroup& group, const Alloc& alloc, Sorted& sorted) {
     if (alloc.client == AllocClientStatus::Lost) {
+        if (batch_ && alloc.tracker != nullptr) {
+            sorted.requeued.push_back(&alloc);
+        }
         return;
     }
     if (alloc.client == AllocClientStatus::Complete) {

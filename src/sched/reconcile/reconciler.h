@@ -52,6 +52,8 @@ private:
         Allocs replaced;
         /// Stopped, or to be, and not replaced.
         Allocs vacated;
+        /// Retries that returned to the queue without running (model/runs/node_faults.h).
+        Allocs requeued;
     };
 
     /// The places of a group's count, each with a name of its own.

@@ -27,6 +27,8 @@ constexpr Duration kPausePerFailure = microseconds(100);
 constexpr int kConflictsMax = 3;
 /// A new evaluation is compared with the lines of at most so many of its job's groups.
 constexpr std::size_t kGroupsComparedMax = 16;
+/// How often a job is tried while it avoids a faulty node, or a failed service keeps its room.
+constexpr Duration kPassingReasonInterval = seconds(2);
 /// With at most so many lines, the invariants are checked after every change.
 constexpr std::size_t kLinesAlwaysChecked = 8;
 
@@ -57,6 +59,14 @@ bool may_have_met_reservation(const model::Plan& plan) {
     };
     return plan.all_at_once || !plan.eval ||
            std::ranges::any_of(plan.eval->failed_tg_allocs, is_in_doubt);
+}
+
+/// Returns true if the wait may end with time alone, or with a change that frees no capacity.
+bool has_passing_reason(const model::AllocMetric& reason) {
+    return reason.constraint_filtered.contains(sched::kFaultyNodeConstraint) ||
+           std::ranges::any_of(reason.dimension_exhausted, [](const auto& entry) {
+               return entry.first.starts_with(sched::kKeptRoomDimension);
+           });
 }
 
 /// Passes that run at once choose the same device or core, and a later job could win the retry.
@@ -292,9 +302,13 @@ void JobQueue::forget_job(const JobKey& job) {
 }
 
 void JobQueue::close(Line& line, const Attempt& attempt) {
+    const bool is_polled = std::ranges::any_of(line.reasons, has_passing_reason);
+    if (is_polled) {
+        retry_held_at_ = std::min(retry_held_at_, attempt.since + kPassingReasonInterval);
+    }
     held_lines_ -= line.is_held ? 1 : 0;
-    held_lines_ += attempt.is_held ? 1 : 0;
-    line.is_held = attempt.is_held;
+    line.is_held = attempt.is_held || is_polled;
+    held_lines_ += line.is_held ? 1 : 0;
     line.is_forced = false;
     line.seen = attempt.stamp;
     line.conflicts = 0;

@@ -56,8 +56,15 @@ std::string describe_wait(const model::AllocMetric& reason) {
     if (reason.dimension_exhausted.contains(sched::kReservedDimension)) {
         return std::string(kWaitsForReserved);
     }
+    for (const auto& [dimension, nodes] : reason.dimension_exhausted) {
+        if (dimension.starts_with(sched::kKeptRoomDimension)) {
+            return dimension;
+        }
+    }
     if (reason.dimension_exhausted.empty()) {
-        return "a suitable node";
+        return reason.constraint_filtered.contains(sched::kFaultyNodeConstraint)
+                   ? "a node that has its directory and account"
+                   : "a suitable node";
     }
     const std::string& most =
         std::ranges::max_element(reason.dimension_exhausted, {}, [](const auto& entry) {

@@ -13,10 +13,10 @@ namespace {
 /// The most waiting groups of one job that are tried. Each takes a scheduling pass.
 constexpr std::size_t kGroupsTriedMax = 8;
 
-/// Returns whether each of the groups could start an allocation, or the whole gang, if `ended` had
-/// ended. Returns nullopt if the job has nothing to place any more.
+/// Returns whether each of the groups could start an allocation, or the whole gang, under the
+/// assumptions of `turn`. Returns nullopt if the job has nothing to place any more.
 std::optional<bool> fits_without(
-    const std::vector<Uuid>& ended,
+    sched::Turn turn,
     const state::Snapshot& snapshot,
     const model::Job& job,
     const model::Evaluation& eval,
@@ -24,7 +24,7 @@ std::optional<bool> fits_without(
 ) {
     const std::vector<const model::TaskGroup*> groups = waiting_groups(job, eval);
     const std::size_t passes = std::min(groups.size(), job.gang ? 1 : kGroupsTriedMax);
-    sched::Turn turn{.is_forecast = true, .ended = ended};
+    turn.is_forecast = true;
     for (std::size_t i = 0; !job.gang && i < job.task_groups.size(); ++i) {
         turn.behind.try_emplace(job.task_groups[i].name);
     }
@@ -89,7 +89,8 @@ QueueAnswer QueueAnswers::of(
                    : by_shape_[shape_key(job, eval.priority, groups)];
     const BatchWork& work = batch_work(snapshot);
     if (!fit.eventually) {
-        fit.eventually = fits_without(work.running, snapshot, job, eval, now);
+        fit.eventually =
+            fits_without({.ended = work.running, .is_eventual = true}, snapshot, job, eval, now);
     }
     if (!fit.eventually.value_or(true)) {
         return {.standing = QueueStanding::Unfit};

@@ -108,7 +108,8 @@ bool needs_own_line(const state::Snapshot& snapshot, const model::Job& job, Grou
         return true;
     }
     const model::JobSummary* summary = snapshot.job_summary(job.namespace_, job.id);
-    if ((summary != nullptr && summary->paused) || has_live_allocs(snapshot, job)) {
+    if ((summary != nullptr && (summary->paused || !summary->node_faults.empty())) ||
+        has_live_allocs(snapshot, job)) {
         return true;
     }
     return std::ranges::any_of(groups, [&](const model::TaskGroup* group) {

@@ -5,6 +5,7 @@
 #include "server/network/controller.h"
 #include "server/nodes/node_evals.h"
 #include "server/nodes/node_probes.h"
+#include "server/nodes/requeued_items.h"
 #include "state/commands/node.h"
 #include "state/features.h"
 #include "state/queries/network.h"
@@ -501,6 +502,7 @@ void NodeStreams::statuses(SessionId id, protocol::StatusBatch batch, const Now&
         if (!alloc || alloc->node_id() != node || state::is_hidden_from_its_node(at.snapshot, *alloc)) {
             continue;
         }
+        requeue_after_node_fault(status, *alloc, at.snapshot, at.wall);
         reports.reports.push_back(std::move(status));
     }
     reports_held_ += reports.reports.size();
@@ -518,7 +520,8 @@ std::vector<model::Evaluation> NodeStreams::report_evals(
         if (!alloc || alloc->server_terminal() || alloc->client_status() == report.client_status) {
             continue;
         }
-        const bool failed = report.client_status == model::AllocClientStatus::Failed;
+        const bool failed = report.client_status == model::AllocClientStatus::Failed ||
+                            report.client_status == model::AllocClientStatus::Lost;
         const bool returned = alloc->client_status() == model::AllocClientStatus::Unknown;
         // A service does not end by itself, however well its tasks did.
         // The end of a gang's leader ends the other members, and so does a timeout.

@@ -4,6 +4,7 @@
 // Used by tests to drive jobs through their lives.
 
 #include "base/rng.h"
+#include "model/runs/node_faults.h"
 #include "protocol/node_session.h"
 #include "sched/scheduler.h"
 #include "sched/testing/world.h"
@@ -30,6 +31,8 @@ struct FakeFate {
     bool healthy{true};
     /// What it gives to later steps of its run if it ends well.
     ValueMap values{};
+    /// If it fails, this fault of its node is the reason.
+    std::string node_fault{};
 };
 
 /// An allocation on a node, as a client would run and judge it.
@@ -51,6 +54,7 @@ struct FakeTask {
     bool between_tries{false};
     /// The node ended it at the servers' request.
     bool was_killed{false};
+    std::string node_fault{};
 };
 
 /// A node that starts what it is given at once and reports it.
@@ -537,6 +541,7 @@ private:
         task.verdict = fated.healthy;
         task.ends_with = fated.ends_with;
         task.values = fated.values;
+        task.node_fault = fated.node_fault;
         if (fated.ends_after) {
             task.ends = now + *fated.ends_after;
         }
@@ -628,6 +633,9 @@ private:
             task.finished_at = done ? fake.ended : WallTime{};
             if (fake.status == model::AllocClientStatus::Complete) {
                 task.events.emplace_back().type = fake.was_killed ? "Killed" : "Terminated";
+            }
+            if (task.failed && !fake.node_fault.empty()) {
+                task.events.emplace_back().details[model::kNodeFaultDetail] = fake.node_fault;
             }
             s.task_states["t"] = task;
             s.modify_time = wall.unix_ns;

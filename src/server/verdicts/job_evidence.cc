@@ -124,7 +124,8 @@ private:
                 const bool may_finish = model::runs_to_completion(alloc.job(), alloc.group()) ||
                                         model::runs_until_success(alloc.group());
                 done_ += may_finish && is_this_version && !alloc.server_terminal() ? 1 : 0;
-            } else if (!is_replaced && (is_this_version || !alloc.server_terminal())) {
+            } else if (!is_replaced && !state::was_requeued(alloc) &&
+                       (is_this_version || !alloc.server_terminal())) {
                 given_up_.push_back(alloc);
             }
             return;

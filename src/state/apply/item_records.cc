@@ -73,7 +73,8 @@ void record_item(Applying& a, const AllocRow* old, const AllocView& alloc) {
     const model::Job& job = alloc.job();
     Tables& tables = a.tables();
     if (!alloc.client_terminal() || !model::runs_to_completion(job, alloc.group()) ||
-        !has_new_result(old, alloc) || feature_level(tables) < kItemRecordsLevel) {
+        was_requeued(alloc) || !has_new_result(old, alloc) ||
+        feature_level(tables) < kItemRecordsLevel) {
         return;
     }
     const model::Run* run = run_of_items(tables, job.namespace_, job.id, version_of_job(job));

@@ -1,6 +1,7 @@
 #include "state/apply/stop_proofs.h"
 
 #include "model/allocation/instance_data.h"
+#include "model/runs/node_faults.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 
@@ -45,8 +46,12 @@ StopProof adopted_proof(const Tables& tables, const AllocView& alloc) {
 
 void prove_by_report(AllocRow& row, const model::AllocStatus& report) {
     using enum model::AllocClientStatus;
-    const bool has_exited = report.client_status == Complete ||
-                            (report.client_status == Failed && have_all_exited(report.task_states));
+    // The leader turns a failure into Lost if the item returns to the queue.
+    const bool has_failed =
+        report.client_status == Failed ||
+        (report.client_status == Lost && report.client_description == model::kRequeuedDescription);
+    const bool has_exited =
+        report.client_status == Complete || (has_failed && have_all_exited(report.task_states));
     row.stop_proof = has_exited ? StopProof::Driver : StopProof::None;
 }
 

@@ -41,7 +41,8 @@ model::AllocatedResources carry_over(
         }
         task.networks = old->second.networks;
         task.devices = old->second.devices;
-        if (old->second.cpu && !old->second.cpu->reserved_cores.empty()) {
+        if (old->second.cpu &&
+            (!old->second.cpu->reserved_cores.empty() || old->second.cpu->item_cores)) {
             task.cpu = old->second.cpu;
         }
     }

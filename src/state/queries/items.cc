@@ -4,6 +4,7 @@
 #include "base/codec.h"
 #include "model/allocation/event_cause.h"
 #include "model/allocation/task_event_words.h"
+#include "model/runs/node_faults.h"
 #include "model/runs/steps.h"
 #include "state/queries/attempts.h"
 #include "state/queries/instances.h"
@@ -206,6 +207,11 @@ std::string_view outcome_name(ItemOutcome outcome) {
 bool is_complete_by_timeout(const AllocView& alloc) {
     return alloc.client_status() == model::AllocClientStatus::Complete &&
            alloc.client_description() == model::kOutOfTime;
+}
+
+bool was_requeued(const AllocView& alloc) {
+    return alloc.client_status() == model::AllocClientStatus::Lost &&
+           alloc.client_description() == model::kRequeuedDescription;
 }
 
 bool runs_at_most_once(const AllocView& alloc) {

@@ -25,6 +25,8 @@ std::string_view outcome_name(model::ItemOutcome outcome);
 /// Returns true if the allocation was ended by its group's time limit and, as in Nomad, is
 /// nevertheless complete.
 bool is_complete_by_timeout(const AllocView& alloc);
+/// Returns true for an item that returned to the queue without using an attempt.
+bool was_requeued(const AllocView& alloc);
 /// Returns true for started batch work that must not be repeated after a drain has stopped it.
 /// Workflows and gangs have their own rules for attempts.
 bool runs_at_most_once(const AllocView& alloc);

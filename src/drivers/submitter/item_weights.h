@@ -1,0 +1,37 @@
+#pragma once
+// Keeps the CPU weight of the items' parent cgroup at the sum of their own weights. The kernel
+// divides a parent's weight among its busy cores, so a fixed one would starve a large sweep.
+// All methods are thread-safe.
+
+#include "drivers/processes/cgroups.h"
+
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <string>
+
+namespace nl::drivers {
+
+class ItemWeights {
+public:
+    /// `root` is the result of item_cgroups().
+    explicit ItemWeights(CgroupRoot root) : root_(std::move(root)) {}
+
+    /// Adds the setting of the item's own weight.
+    void apply(const client::TaskSpec& task, supervisor::SpawnSpec& launcher) const;
+    /// Counts a started or recovered task, unless it has no cgroup among the items.
+    void add(const client::TaskId& id);
+    void remove(const client::TaskId& id);
+
+private:
+    std::string weight_file(const std::string& cgroup) const;
+    /// Requires the lock.
+    void write_sum() const;
+
+    const CgroupRoot root_;
+    std::mutex mutex_;
+    /// In the unit of the machine's cgroup version.
+    std::map<client::TaskId, std::int64_t> weights_;
+};
+
+}  // namespace nl::drivers

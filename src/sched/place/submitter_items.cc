@@ -1,0 +1,93 @@
+#include "sched/place/submitter_items.h"
+
+#include "model/node_problems.h"
+#include "model/runs/node_faults.h"
+#include "model/runs/submitter.h"
+#include "sched/assign/assign.h"
+#include "sched/feasible/candidates.h"
+#include "sched/feasible/feasible.h"
+#include "state/features.h"
+
+#include <algorithm>
+
+namespace nl::sched {
+namespace {
+
+/// The kernel divides the other tasks' weight of 1024 among the cores that they keep busy. An item
+/// therefore gets a fifth of its core next to one busy thread, and a third next to two.
+constexpr std::int64_t kWeightPerCore = 256;
+/// If other tasks reserve more cores than this, items weigh less in proportion.
+constexpr std::int64_t kContestedCoresMax = 2;
+
+const model::NodeFault* fault_on_node(
+    const state::Snapshot& snapshot, const model::Job& job, const Uuid& node
+) {
+    const model::JobSummary* summary = snapshot.job_summary(job.namespace_, job.id);
+    if (summary == nullptr) {
+        return nullptr;
+    }
+    const auto found = std::ranges::find(summary->node_faults, node, &model::NodeFault::node_id);
+    return found == summary->node_faults.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+bool runs_as_submitter(const model::TaskGroup& group) {
+    return !group.tasks.empty() && group.tasks.front().driver == model::kUserDriver;
+}
+
+bool gives_item_cores(const state::Snapshot& snapshot, const model::Node& node) {
+    return state::has_item_cores(snapshot) && node.attributes.contains(model::kItemCoresAttribute);
+}
+
+void weigh_item_cores(
+    model::AllocatedResources& resources, const model::Node& node, std::int64_t used_mhz
+) {
+    for (auto& [name, task] : resources.tasks) {
+        if (task.cpu && task.cpu->item_cores) {
+            const std::int64_t usual_mhz =
+                std::max<std::int64_t>(cpu_per_core(node) * kContestedCoresMax, 1);
+            const std::int64_t weight =
+                kWeightPerCore * task.cpu->item_cores->millicores / model::kMillicoresPerCore;
+            task.cpu->item_cores->weight =
+                std::max<std::int64_t>(weight * usual_mhz / std::max(usual_mhz, used_mhz), 1);
+        }
+    }
+}
+
+bool avoids_node(
+    const state::Snapshot& snapshot, const model::Job& job, const Uuid& node, WallTime now
+) {
+    const model::NodeFault* fault = fault_on_node(snapshot, job, node);
+    return fault != nullptr && now < fault->retry_time;
+}
+
+bool has_only_faulty_nodes(const state::Snapshot& snapshot, const model::Job& job, WallTime now) {
+    const model::TaskGroup& group = job.task_groups.at(0);
+    const state::ResourceSum asked = state::sum_of(group);
+    RegexCache regexes;
+    Feasibility feasibility(job, group, snapshot, regexes);
+    const Candidates candidates(snapshot, job);
+    bool has_eligible_node = false;
+    for (std::uint32_t i = 0; i < candidates.size(); ++i) {
+        const model::Node& node = candidates.node(i);
+        // The job is never tried on a node that is too small, so that one never counts as faulty.
+        Rng rng(0);
+        const bool is_large_enough =
+            asked.memory_mb <= candidates.columns.memory[i] &&
+            asked.disk_mb <= candidates.columns.disk[i] &&
+            NodeUse(node).assign(group, state::group_resources(group), regexes, rng).has_value();
+        if (!is_large_enough || model::has_full_disk(node.attributes) ||
+            feasibility.check(node) != nullptr) {
+            continue;
+        }
+        const model::NodeFault* fault = fault_on_node(snapshot, job, node.id);
+        if (fault == nullptr || !model::has_outlasted_patience(*fault, now)) {
+            return false;
+        }
+        has_eligible_node = true;
+    }
+    return has_eligible_node;
+}
+
+}  // namespace nl::sched

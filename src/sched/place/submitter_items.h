@@ -1,0 +1,29 @@
+#pragma once
+// The rules that apply only to the items of `job submit -here`
+// (docs/adr/0285-sharing-a-machine.md).
+
+#include "state/snapshot.h"
+
+#include <cstdint>
+
+namespace nl::sched {
+
+bool runs_as_submitter(const model::TaskGroup& group);
+
+/// Returns true if new items on this node get model::ItemCores instead of dedicated cores.
+bool gives_item_cores(const state::Snapshot& snapshot, const model::Node& node);
+
+/// Sets the weight of any model::ItemCores. `used_mhz` is what other tasks reserve on the node.
+void weigh_item_cores(
+    model::AllocatedResources& resources, const model::Node& node, std::int64_t used_mhz
+);
+
+/// Returns true if the job must not start an item on the node yet, because earlier ones could not.
+bool avoids_node(
+    const state::Snapshot& snapshot, const model::Job& job, const Uuid& node, WallTime now
+);
+
+/// Returns true if every node that could run the job has been faulty for model::kNodeFaultPatience.
+bool has_only_faulty_nodes(const state::Snapshot& snapshot, const model::Job& job, WallTime now);
+
+}  // namespace nl::sched

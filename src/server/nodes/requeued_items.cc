@@ -1,0 +1,32 @@
+#include "server/nodes/requeued_items.h"
+
+#include "model/runs/node_faults.h"
+#include "sched/place/submitter_items.h"
+#include "state/features.h"
+#include "state/queries/items.h"
+
+namespace nl::server {
+
+void requeue_after_node_fault(
+    model::AllocStatus& report,
+    const state::AllocView& alloc,
+    const state::Snapshot& snapshot,
+    WallTime now
+) {
+    const bool is_node_fault = report.client_status == model::AllocClientStatus::Failed &&
+                               sched::runs_as_submitter(alloc.group()) &&
+                               !model::node_fault_of(report.task_states).empty();
+    if (!is_node_fault || !state::has_node_faults(snapshot)) {
+        return;
+    }
+    // A node repeats its reports when it reconnects, and the first decision stands.
+    const bool requeues = alloc.client_terminal()
+                              ? state::was_requeued(alloc)
+                              : !sched::has_only_faulty_nodes(snapshot, alloc.job(), now);
+    if (requeues) {
+        report.client_status = model::AllocClientStatus::Lost;
+        report.client_description = model::kRequeuedDescription;
+    }
+}
+
+}  // namespace nl::server
