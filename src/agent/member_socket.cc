@@ -8,6 +8,7 @@
 #include "api/regions/global_objects.h"
 #include "api/status.h"
 #include "drivers/submitter/team.h"
+#include "drivers/workers.h"
 #include "io/log.h"
 #include "io/unique_fd.h"
 #include "model/runs/submitter.h"
@@ -26,6 +27,8 @@ namespace {
 constexpr std::size_t kConnectionsPerMember = 2048;
 constexpr std::size_t kMemberBodyBytesMax = 64U << 10;
 constexpr std::size_t kMemberJobBytesMax = 8U << 20;
+/// Their queue is bounded by the connections.
+constexpr std::size_t kMemberLookupThreads = 8;
 
 /// A container's process may have a member's UID without being that person.
 std::string identify_member_peer(int socket) {
@@ -134,12 +137,15 @@ Result<std::unique_ptr<io::http::HttpServer>> open_member_socket(
         return route.starts_with("/v1/job") ? kMemberJobBytesMax : kMemberBodyBytesMax;
     };
     server_options.identify_local_peer = identify_member_peer;
-    NL_TRY(
-        auto server,
-        io::http::HttpServer::start(
-            std::move(server_options), MemberRequests{&pump, std::move(options), group}
-        )
-    );
+    // A directory service may take many seconds to respond, which would stall the server's loop.
+    auto handler = [workers = std::make_shared<drivers::Workers>("members", kMemberLookupThreads),
+                    serve = std::make_shared<const MemberRequests>(
+                        &pump, std::move(options), group
+                    )](api::Request request, std::shared_ptr<io::http::Responder> responder) {
+        workers->post([serve, request = std::move(request), responder = std::move(responder)](
+                      ) mutable { (*serve)(std::move(request), std::move(responder)); });
+    };
+    NL_TRY(auto server, io::http::HttpServer::start(std::move(server_options), std::move(handler)));
     // The mode only tells commands whether to use the socket. A directory service may start later
     // than the agent, and every request is checked anyway.
     const auto gid = drivers::find_group_id(group);
