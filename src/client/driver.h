@@ -163,6 +163,8 @@ struct TaskSpec {
     bool stops_on_oom{};
     /// The size of /dev/shm unless the driver's block sets one, or 0 for the driver's default.
     std::int64_t shm_bytes{};
+    /// If it is not 0, `cores` are not exclusive, and this is model::ItemCores::weight.
+    std::int64_t item_weight{};
     NL_FIELDS(
         TaskSpec,
         (1, id),
@@ -196,7 +198,8 @@ struct TaskSpec {
         (29, kill_signal),
         (30, is_batch),
         (31, stops_on_oom),
-        (32, shm_bytes)
+        (32, shm_bytes),
+        (33, item_weight)
     )
 };
 
@@ -244,6 +247,8 @@ struct ExitResult {
     std::int64_t peak_memory_bytes{};
     /// A batch task exited with 0 after its container engine's stop signal. `error` says so too.
     bool interrupted{};
+    /// Set if the command never ran because of the node's mounts: the reason.
+    std::string node_fault{};
     NL_FIELDS(
         ExitResult,
         (1, exit_code),
@@ -253,7 +258,8 @@ struct ExitResult {
         (5, finished_at),
         (6, cpu_time),
         (7, peak_memory_bytes),
-        (8, interrupted)
+        (8, interrupted),
+        (9, node_fault)
     )
 
     bool succeeded() const { return exit_code == 0 && signal == 0 && error.empty(); }
@@ -273,6 +279,8 @@ struct StartFailed {
     Error error;
     /// A restart may help (Nomad's recoverable errors).
     bool recoverable{};
+    /// The cause is the node's accounts, so the task may start later or elsewhere.
+    bool is_node_fault{};
 };
 /// The task still runs, or its end follows as Exited.
 struct Recovered {

@@ -3,6 +3,7 @@
 #include "cli/follow/monitor.h"
 #include "cli/follow/regions.h"
 #include "cli/follow/rollout_view.h"
+#include "cli/output/node_faults.h"
 #include "cli/output/page_link.h"
 #include "cli/output/tables.h"
 #include "cli/output/verdict_view.h"
@@ -193,6 +194,11 @@ private:
         if (!summary.is_null()) {
             context_.ui().section("Summary");
             context_.ui().line(summary_table(summary));
+        }
+        if (const auto faults = describe_node_faults(summary, context_.env().now());
+            !faults.empty() && job_["Status"].text() != "dead") {
+            context_.ui().section("Faulty Nodes");
+            context_.ui().line(join(faults, "\n"));
         }
         if (is_workflow(job_)) {
             if (const Value run = api_.get_for_display({"job", id(), "run"}); !run.is_null()) {

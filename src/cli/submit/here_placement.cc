@@ -1,6 +1,7 @@
 #include "cli/submit/here_placement.h"
 
 #include "base/strings.h"
+#include "cli/submit/here_limits.h"
 #include "io/directory_identity.h"
 #include "model/runs/submitter.h"
 
@@ -8,12 +9,9 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <limits>
 
 namespace nl::cli {
 namespace {
-
-constexpr std::int64_t kHereMemoryMbMin = 64;
 
 /// A member is known to be on the local node. Without a team, the agent may be on another machine.
 Result<Doc> node_of_this_machine(const Value::List& nodes, bool is_member) {
@@ -117,17 +115,13 @@ Result<std::vector<Doc>> nodes_of_flag(const Context& context, const Value::List
 ItemLimits with_default_limits(
     const Context& context, ItemLimits limits, const std::vector<Doc>& nodes, bool is_member
 ) {
-    std::int64_t memory_per_core = std::numeric_limits<std::int32_t>::max();
+    limits = with_default_memory(limits, nodes);
     std::int64_t cores_max = 1;
     bool has_free_core = false;
     for (const Doc node : nodes) {
-        const std::int64_t cores = std::max<std::int64_t>(node["Cores"].integer(), 1);
-        memory_per_core = std::min(memory_per_core, node["FreeMemoryMB"].integer() / cores);
-        cores_max = std::max(cores_max, cores);
+        cores_max = std::max(cores_max, node["Cores"].integer());
         has_free_core = has_free_core || node["FreeCores"].integer() > 0;
     }
-    const std::int64_t share = memory_per_core * std::min(limits.cpus.value_or(1), cores_max);
-    limits.memory_mb = limits.memory_mb.value_or(std::max(share, kHereMemoryMbMin));
     if (limits.cpus || has_free_core || is_member) {
         limits.cpus = limits.cpus.value_or(1);
     } else {
@@ -192,8 +186,38 @@ Result<HerePlacement> place_here(
     out.constraint =
         runs_anywhere ? any_of_constraint(std::string("attr.") + model::kSharesAttribute, {share})
                       : any_of_constraint("node.unique.id", ids);
+    if (given.millicores &&
+        std::ranges::none_of(nodes, [](Doc node) { return node["SharesCores"].flag(); })) {
+        return failure(
+            "a fraction for -cpus needs this release on the nodes and the servers, and then "
+            "`{} cluster upgrade -finalize`",
+            context.program()
+        );
+    }
     out.limits = with_default_limits(context, given, nodes, is_member);
     return out;
+}
+
+void warn_of_unreachable_parallelism(const Context& context, Api& api, Doc job) {
+    if (!context.flags().given("max-parallel")) {
+        return;
+    }
+    const Doc constraint = job["Constraints"].at(0);
+    const bool is_by_id = constraint["LTarget"].text() == "${node.unique.id}";
+    const std::string allowed = constraint["RTarget"].text();
+    const Value response = api.get_for_display({"submitter"});
+    const bool is_member = !Doc(response)["Namespace"].text().empty();
+    std::vector<Doc> nodes;
+    for (const Doc node : Doc(response)["Nodes"].list()) {
+        const bool is_allowed =
+            is_by_id ? allowed.contains(node["ID"].text()) : share_with(node, allowed) == allowed;
+        if (is_allowed && check_runs_as_submitter(node, is_member)) {
+            nodes.push_back(node);
+        }
+    }
+    if (const std::string message = unreachable_parallelism(job, nodes); !message.empty()) {
+        context.ui().warn(message);
+    }
 }
 
 }  // namespace nl::cli

@@ -20,4 +20,7 @@ Result<HerePlacement> place_here(
     const Context& context, Api& api, const std::string& directory, const ItemLimits& given
 );
 
+/// Warns if the command's -max-parallel exceeds what the nodes of the job can run at once.
+void warn_of_unreachable_parallelism(const Context& context, Api& api, Doc job);
+
 }  // namespace nl::cli

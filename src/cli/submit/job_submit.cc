@@ -7,6 +7,7 @@
 #include "cli/deploy/image_packer.h"
 #include "cli/deploy/job_images.h"
 #include "cli/submit/here_job.h"
+#include "cli/submit/here_limits.h"
 #include "cli/submit/stop_on_interrupt.h"
 #include "cli/submit/submission.h"
 #include "cli/submit/submitted_files.h"
@@ -274,6 +275,9 @@ Result<int> register_submitted_job(
     const Context& context, Api& api, const SubmittedJob& submitted, Value::Map request
 ) {
     request["Job"] = submitted.job;
+    if (runs_as_submitter(submitted.job)) {
+        warn_of_unreachable_parallelism(context, api, submitted.job);
+    }
     std::optional<StopOnInterrupt> interrupt;
     if (context.on("wait") && runs_as_submitter(submitted.job)) {
         interrupt.emplace();
@@ -397,6 +401,11 @@ Result<int> run_cluster_job_submit(Context& context) {
         return context.usage_error(limits.error().message);
     }
     const std::string mode = first_given_flag(context, {"attach", "resume"});
+    const char* const needs_here =
+        "a fraction for -cpus requires -here; other items share cores unless -cpus is given";
+    if (mode.empty() && limits->millicores && !context.on("here")) {
+        return context.usage_error(needs_here);
+    }
     if (mode.empty()) {
         return submit_new_job(context, *limits);
     }
@@ -404,6 +413,9 @@ Result<int> run_cluster_job_submit(Context& context) {
     NL_TRY(SubmittedJob submitted, read_submitted_job(context, *api, context.text(mode)));
     if (mode == "attach") {
         return wait_for_submitted_job(context, *api, submitted);
+    }
+    if (limits->millicores && !runs_as_submitter(submitted.job)) {
+        return context.usage_error(needs_here);
     }
     NL_TRY_VOID_OR(
         discard_lost_results(context, *api, submitted), "Error checking the earlier results"
@@ -414,7 +426,7 @@ Result<int> run_cluster_job_submit(Context& context) {
     NL_TRY_VOID_OR(
         record_explicit_limit(*api, submitted.job, *limits), "Error setting -max-parallel"
     );
-    change_item_limits(submitted.job, *limits);
+    change_item_limits(submitted.job, with_rescaled_memory(*limits, submitted.job));
     submitted.job.as_map()->insert_or_assign("Stop", false);
     return register_submitted_job(context, *api, submitted, {{"Resume", true}});
 }
@@ -464,8 +476,11 @@ void add_job_submit_commands(Registry& registry) {
         )
         .list_flag("collect", "Keep the results that match this pattern.")
         .text_flag("to", "Download the results here, instead of into the uploaded directory.")
-        .integer_flag(
-            "cpus", "The number of cores for each item. Without it or -here, items share cores."
+        .text_flag(
+            "cpus",
+            "The number of cores for each item. With -here, it defaults to 1, and may be a "
+            "fraction "
+            "such as 0.1 for work that mostly waits. Without it or -here, items share cores."
         )
         .integer_flag(
             "max-parallel",

@@ -4,9 +4,13 @@
 #include "base/size_text.h"
 #include "base/strings.h"
 #include "compose/hcl_text.h"
+#include "model/job/resources.h"
 #include "model/runs/submitted.h"
+#include "model/runs/submitter.h"
 
 #include <algorithm>
+#include <charconv>
+#include <cmath>
 
 namespace nl::cli {
 namespace {
@@ -31,6 +35,30 @@ Result<std::optional<std::int64_t>> count_flag(
         return failure("flag -{} must be at least {}, not {}", name, least, count);
     }
     return count;
+}
+
+Result<void> read_cpus_flag(const Context& context, ItemLimits& out) {
+    constexpr double kCpusMax = 1e6;
+    if (!context.flags().given("cpus")) {
+        return {};
+    }
+    const std::string text = context.text("cpus");
+    double count = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
+    const bool is_number =
+        error == std::errc{} && end == text.data() + text.size() && count > 0 && count <= kCpusMax;
+    const std::int64_t millicores =
+        is_number ? std::llround(count * static_cast<double>(model::kMillicoresPerCore)) : 0;
+    const bool is_fraction = millicores < model::kMillicoresPerCore;
+    if (is_fraction ? millicores < model::kItemMillicoresMin
+                    : millicores % model::kMillicoresPerCore != 0) {
+        return failure(
+            "flag -cpus must be at least 1 and whole, or a fraction from 0.01 to 0.99, not {}", text
+        );
+    }
+    out.cpus = std::max<std::int64_t>(millicores / model::kMillicoresPerCore, 1);
+    out.millicores = is_fraction ? std::optional(millicores) : std::nullopt;
+    return {};
 }
 
 /// Reads a size in MiB. As in Docker and Slurm, every unit is a power of 1024.
@@ -204,7 +232,7 @@ void write_submission_task(const Submission& submission, compose::HclBody& task)
 
 Result<ItemLimits> read_item_limits(const Context& context) {
     ItemLimits out;
-    NL_TRY(out.cpus, count_flag(context, "cpus", 1));
+    NL_TRY_VOID(read_cpus_flag(context, out));
     NL_TRY(out.gpus, count_flag(context, "gpus", 1));
     NL_TRY(out.retries, count_flag(context, "retries", 0));
     NL_TRY(out.max_parallel, count_flag(context, "max-parallel", 0));
@@ -226,10 +254,18 @@ void change_item_limits(Value& job, const ItemLimits& limits) {
     if (limits.cpus) {
         resources["Cores"] = *limits.cpus;
         resources["CPU"] = 0;
+        resources.erase("Millicores");
+    }
+    if (limits.millicores) {
+        resources["Millicores"] = *limits.millicores;
     }
     if (limits.memory_mb) {
         resources["MemoryMB"] = *limits.memory_mb;
         resources.erase("MemoryMaxMB");
+    }
+    if (limits.memory_mb && limits.reserved_memory_mb) {
+        resources["MemoryMB"] = *limits.reserved_memory_mb;
+        resources["MemoryMaxMB"] = *limits.memory_mb;
     }
     if (limits.gpus) {
         resources["Devices"] =

@@ -16,9 +16,13 @@ inline constexpr Duration kSubmissionRetention = hours(7 * 24);
 
 /// The resources and limits of each item. Resuming a job can change them.
 struct ItemLimits {
+    /// It is 1 for a fraction of a core, which is in `millicores`.
     std::optional<std::int64_t> cpus{};
+    std::optional<std::int64_t> millicores{};
     std::optional<std::int64_t> gpus{};
     std::optional<std::int64_t> memory_mb{};
+    /// Set only if less than `memory_mb` is reserved.
+    std::optional<std::int64_t> reserved_memory_mb{};
     std::optional<std::int64_t> disk_mb{};
     std::optional<std::int64_t> retries{};
     std::optional<Duration> time{};

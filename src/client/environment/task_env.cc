@@ -134,7 +134,8 @@ void put_limits(StringMap& env, const TaskEnvInputs& in) {
     }
     if (allocated != nullptr && allocated->cpu) {
         cpu = allocated->cpu->cpu_shares;
-        cores = core_list(allocated->cpu->reserved_cores);
+        const auto& item = allocated->cpu->item_cores;
+        cores = core_list(item ? item->cores : allocated->cpu->reserved_cores);
     }
     env["NOMAD_MEMORY_LIMIT"] = std::to_string(memory);
     if (memory_max > 0) {

@@ -40,6 +40,10 @@ public:
             c.spec.cpu_shares =
                 is_urgent_backup(c.group) ? kUrgentBackupCpuShares : at->second.cpu->cpu_shares;
             c.spec.cores = at->second.cpu->reserved_cores;
+            if (const auto& item = at->second.cpu->item_cores) {
+                c.spec.cores = item->cores;
+                c.spec.item_weight = item->weight;
+            }
         }
         if (at->second.memory) {
             c.spec.memory_mb = at->second.memory->memory_mb;

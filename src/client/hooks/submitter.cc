@@ -65,6 +65,9 @@ public:
                 c.spec.env.insert(*found);
             }
         }
+        if (c.task.resources && c.task.resources->memory_max_mb > 0) {
+            c.spec.env["NOMAD_MEMORY_LIMIT"] = std::to_string(c.task.resources->memory_max_mb);
+        }
         if (const std::string* input = c.alloc.run_item.as_string()) {
             pass_item_input(*input, c.spec);
         }

@@ -1,6 +1,7 @@
 #include "client/lifecycle/task_events.h"
 
 #include "model/allocation/task_event_words.h"
+#include "model/runs/node_faults.h"
 
 #include <utility>
 
@@ -43,6 +44,9 @@ TaskEvent terminated(const ExitResult& result) {
     event.details["exit_code"] = std::to_string(result.exit_code);
     event.details["signal"] = std::to_string(result.signal);
     event.details["oom_killed"] = result.oom_killed ? "true" : "false";
+    if (!result.node_fault.empty()) {
+        event.details[model::kNodeFaultDetail] = result.node_fault;
+    }
     if (!result.error.empty()) {
         event.message = result.error;
         event.details["exit_message"] = result.error;

@@ -7,6 +7,7 @@
 #include "client/task/task_schedule.h"
 #include "model/allocation/event_cause.h"
 #include "model/allocation/instance_data.h"
+#include "model/runs/node_faults.h"
 #include "model/runs/steps.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
@@ -278,7 +279,11 @@ void TaskRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
         if (phase_ != Phase::Starting || !answer) {
             return;
         }
-        add_event(c, model::with_failure_cause(events::driver_failure(failed->error.message), failed->error.cause));
+        model::TaskEvent failure = events::driver_failure(failed->error.message);
+        if (failed->is_node_fault) {
+            failure.details[model::kNodeFaultDetail] = failed->error.message;
+        }
+        add_event(c, model::with_failure_cause(std::move(failure), failed->error.cause));
         if (kill_wanted_) {
             die(c, true);
             return;
