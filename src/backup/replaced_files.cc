@@ -1,5 +1,6 @@
 #include "backup/replaced_files.h"
 
+#include "backup/missing_commits.h"
 #include "backup/restore_check.h"
 #include "backup/volume_copy.h"
 #include "backup/wal_archiver.h"
@@ -29,14 +30,11 @@ Result<std::string> content_stamp(const std::string& volume) {
     return out;
 }
 
-/// Returns true if the readable WAL of `data` goes beyond `plan`, which ends at the time `end`.
-/// With `suspects_gap`, segments that are gone count too.
-bool has_later_wal(
-    const PostgresDirectory& data, const RecoveryPlan& plan, WallTime end, bool suspects_gap
-) {
+/// Compares the readable WAL of `data` with `plan`, which ends at the time `end`.
+LaterWal find_later_wal(const PostgresDirectory& data, const RecoveryPlan& plan, WallTime end) {
     const auto head = data.wal_head();
     if (!head) {
-        return false;
+        return LaterWal::Nothing;
     }
     WalSegment segment = head->current;
     for (int searched = 0; searched < kCommitSearchSegmentsMax; ++searched, --segment.number) {
@@ -47,13 +45,13 @@ bool has_later_wal(
         WalReader reader({});
         reader.read(segment, *content);
         if (reader.commits() > 0) {
-            return reader.last_commit() > end;
+            return reader.last_commit() > end ? LaterWal::Commits : LaterWal::Nothing;
         }
     }
-    // PostgreSQL has recycled the segments in between, which may have had commits.
-    return suspects_gap && !plan.archives.empty() &&
-           std::cmp_greater(head->current.number, plan.archives.front().last) &&
-           std::cmp_greater_equal(segment.number, plan.archives.front().last);
+    const bool has_gap = !plan.archives.empty() &&
+                         std::cmp_greater(head->current.number, plan.archives.front().last) &&
+                         std::cmp_greater_equal(segment.number, plan.archives.front().last);
+    return has_gap ? LaterWal::Gap : LaterWal::Nothing;
 }
 
 /// Returns true if the database has written nothing since the end of the archive `id`.
@@ -205,26 +203,30 @@ Result<void> ReplacedFiles::check_nothing_is_missing(
          last_commit.unix_ns,
          has_wal ? plan.archives.front().end_time : 0}
     )};
-    const bool wants_latest =
-        order.target_time == 0 && (order.backup_id.empty() || order.backup_id == series);
-    if (order.as_is || (!wants_latest && order.target_time <= end.unix_ns)) {
-        return {};
-    }
-    const bool is_own = series == permit.series;
-    const auto old = PostgresDirectory::find(volume_.path);
-    // pg_resetwal also skips segments, but neither troubles the archiver nor begins a new archive.
-    const bool suspects_gap = is_caught_up_ || is_failing(series);
-    const bool is_ahead = is_own && has_unsaved_wal() && permit.archives && old &&
-                          old->system_id() == restored.system_id() &&
-                          has_later_wal(*old, plan, end, suspects_gap);
-    // An archive does not change while its database is idle, so only the archiver knows this.
     const auto& reported = session_.facts.restore.archived_until;
-    const bool is_reported =
-        has_wal && reported.contains(series) && order.target_time <= reported.at(series);
-    const bool has_open_end = has_wal && (is_own ? !is_caught_up_ : is_failing(series));
-    const bool may_be_missing =
-        wants_latest ? is_ahead : (is_ahead || has_open_end) && !is_reported;
-    if (may_be_missing && !order.force) {
+    CommitFacts facts{
+        .wants_latest =
+            order.target_time == 0 && (order.backup_id.empty() || order.backup_id == series),
+        .target = WallTime{order.target_time},
+        .is_as_is = order.as_is,
+        .is_forced = order.force,
+        .end = end,
+        .replays_wal = has_wal,
+        .is_own = series == permit.series,
+        .is_archiving_failing = is_failing(series),
+        .archived_until =
+            reported.contains(series) ? std::optional(WallTime{reported.at(series)}) : std::nullopt,
+        .is_caught_up = is_caught_up_
+    };
+    if (asks_beyond_end(facts) && has_unsaved_wal() && permit.archives) {
+        if (const auto old = PostgresDirectory::find(volume_.path);
+            old && old->system_id() == restored.system_id()) {
+            facts.later_wal = find_later_wal(*old, plan, end);
+        }
+    }
+    const MissingCommits missing = judge_missing_commits(facts);
+    const bool is_ahead = missing == MissingCommits::RefuseCertain;
+    if (is_ahead || missing == MissingCommits::RefusePossible) {
         return failure(
             "the store has the transactions up to {0}, and later ones {1} missing. The volume is "
             "unchanged. {2}To restore without them, use -time {0}, or add -force, which also "
@@ -235,7 +237,7 @@ Result<void> ReplacedFiles::check_nothing_is_missing(
                      : ""
         );
     }
-    if (may_be_missing || (wants_latest && has_open_end && is_failing(series))) {
+    if (missing == MissingCommits::Warn) {
         session_.host.line(
             "Warning: transactions after {} may be missing, because they were not archived.",
             to_rfc3339(end)
