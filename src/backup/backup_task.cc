@@ -399,8 +399,8 @@ private:
             // Copies of a stopped database must not displace the backup that its archive needs.
             std::erase(expired, base->backup.id);
         }
-        if (const ResticSnapshot* consistent = newest_consistent(all, permit_.series)) {
-            std::erase(expired, consistent->backup.id);
+        for (const std::string& id : last_good_backups(all, permit_.series)) {
+            std::erase(expired, id);
         }
         if (expired.empty()) {
             return {};

@@ -17,13 +17,26 @@ Restorability restorability(const ResticSnapshot& backup) {
     return was_accepted ? Restorability::ByHand : Restorability::Failed;
 }
 
-const ResticSnapshot* newest_consistent(
-    const std::vector<ResticSnapshot>& all, const std::string& series
+const ResticSnapshot* newest_restorable(
+    const std::vector<ResticSnapshot>& all, const std::string& series, Restorability worst
 ) {
     const ResticSnapshot* out = nullptr;
     for (const ResticSnapshot& one : all) {
-        if (one.backup.series == series && restorability(one) == Restorability::Consistent) {
+        if (one.backup.series == series && restorability(one) <= worst) {
             out = &one;
+        }
+    }
+    return out;
+}
+
+std::set<std::string> last_good_backups(
+    const std::vector<ResticSnapshot>& all, const std::string& series
+) {
+    std::set<std::string> out;
+    for (const Restorability worst :
+         {Restorability::Consistent, Restorability::FromDump, Restorability::ByHand}) {
+        if (const ResticSnapshot* good = newest_restorable(all, series, worst)) {
+            out.insert(good->backup.id);
         }
     }
     return out;

@@ -3,6 +3,8 @@
 
 #include "backup/restic.h"
 
+#include <set>
+
 namespace nl::backup {
 
 /// How much older than a failed backup the one may be that is restored in its place unasked.
@@ -28,8 +30,15 @@ inline bool has_unusable_database(const ResticSnapshot& backup) {
     return restorability(backup) >= Restorability::FromDump;
 }
 
-/// Returns the newest consistent backup of `series` in `all`, which is sorted by time, or null.
-const ResticSnapshot* newest_consistent(
+/// Returns the newest backup of `series` in `all`, which is sorted by time, whose restorability is
+/// no worse than `worst`. Returns null if there is none.
+const ResticSnapshot* newest_restorable(
+    const std::vector<ResticSnapshot>& all, const std::string& series, Restorability worst
+);
+
+/// Returns the IDs of at most three backups of `series` that worse ones must not displace: the
+/// newest that is consistent, that restores without a flag, and that has not failed.
+std::set<std::string> last_good_backups(
     const std::vector<ResticSnapshot>& all, const std::string& series
 );
 

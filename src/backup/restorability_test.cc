@@ -43,9 +43,23 @@ TEST(Restorability, AFallbackIsOfTheSameVolumeAndAtMostTwoDaysOlder) {
         postgres_copy(30, model::kInconsistentBackup),
         postgres_copy(50, model::kInconsistentBackup)
     };
-    EXPECT_EQ(newest_consistent(all, "own"), &all[1]);
+    EXPECT_EQ(newest_restorable(all, "own", Restorability::Consistent), &all[1]);
     EXPECT_EQ(fallback_for(all, all[4], WallTime{hours(50).ns}), &all[1]);
     EXPECT_EQ(fallback_for(all, all[3], WallTime{hours(51).ns}), nullptr);
+}
+
+TEST(Restorability, WorseBackupsDoNotDisplaceTheLastGoodOnes) {
+    std::vector<ResticSnapshot> all;
+    for (std::int64_t hour = 1; hour <= 7; ++hour) {
+        all.push_back(postgres_copy(hour, model::kInconsistentBackup));
+    }
+    EXPECT_TRUE(last_good_backups(all, "own").empty());
+    all[0].backup.consistency = model::kConsistentBackup;
+    all[1].has_dump = all[2].has_dump = true;
+    all[3].has_before = all[4].has_before = true;
+    EXPECT_EQ(last_good_backups(all, "own"), (std::set<std::string>{"1", "3", "5"}));
+    all[6].backup.consistency = model::kConsistentBackup;
+    EXPECT_EQ(last_good_backups(all, "own"), std::set<std::string>{"7"});
 }
 
 TEST(CommandEnd, DependsOnTheExitStatusAndNotOnWhatTheOutputMentions) {

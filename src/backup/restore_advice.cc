@@ -33,9 +33,18 @@ void print_restore_choices(
     const std::vector<ResticSnapshot>& all,
     const model::VolumeBackup& refused
 ) {
-    if (const ResticSnapshot* good = newest_consistent(all, refused.series)) {
+    if (const auto* good = newest_restorable(all, refused.series, Restorability::Consistent)) {
         session.host.line(
             "To restore the consistent backup of {}:\n    {}",
+            session.host.time(WallTime{good->backup.time}),
+            repeated_restore(session, "-backup " + good->backup.id)
+        );
+    }
+    if (const auto* good = newest_restorable(all, refused.series, Restorability::FromDump);
+        good != nullptr && good->backup.id != refused.id &&
+        restorability(*good) == Restorability::FromDump) {
+        session.host.line(
+            "To restore the backup of {}, which has a dump:\n    {}",
             session.host.time(WallTime{good->backup.time}),
             repeated_restore(session, "-backup " + good->backup.id)
         );
