@@ -151,7 +151,7 @@ Result<void> Agent::begin() {
     if (server_) {
         NL_TRY(const auto images, image_settings({}, c.client ? &*c.client : nullptr));
         backup_upkeep_ = std::make_shared<BackupUpkeepLoop>(
-            *pump_, StringMap(images.volumes.begin(), images.volumes.end())
+            *pump_, StringMap(images.volumes.begin(), images.volumes.end()), data_dir_
         );
     }
     NL_TRY_VOID(start_managed_tls());

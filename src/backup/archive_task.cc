@@ -50,10 +50,11 @@ public:
         api::StoreObservation store;
     };
 
-    WalUploader(const std::string& volume, model::BackupPermit permit, api::StoreIdentity store)
+    WalUploader(const std::string& volume, const BackupSession& session)
         : volume_(volume),
-          permit_(std::move(permit)),
-          identity_(std::move(store)),
+          state_directory_(session.host.state),
+          permit_(session.permit),
+          identity_(session.facts.store),
           thread_([this] { run(); }) {}
     ~WalUploader() { finish(); }
     WalUploader(const WalUploader&) = delete;
@@ -96,7 +97,10 @@ private:
         const model::BackupPermit& permit, const api::StoreIdentity& identity, bool has_servers
     ) {
         const auto before = std::exchange(
-            seen_, agent::observe_store(permit.store_path, identity, agent::StoreUse::BackUp)
+            seen_,
+            agent::observe_store(
+                permit.store_path, state_directory_, identity, agent::StoreUse::BackUp
+            )
         );
         if (seen_.mark != before.mark || !before.wrong_path.empty()) {
             // Another store may now be at the same path.
@@ -160,6 +164,7 @@ private:
 
     // Only the thread uses these.
     std::string volume_;
+    std::string state_directory_;
     std::string repository_;
     std::optional<WalArchiver> archiver_;
     api::StoreObservation seen_;
@@ -194,10 +199,7 @@ private:
 class ArchiveTask {
 public:
     ArchiveTask(BackupSession& session, const std::string& volume)
-        : session_(session),
-          volume_(volume),
-          uploader_(volume, session.permit, session.facts.store),
-          auditor_(session) {}
+        : session_(session), volume_(volume), uploader_(volume, session), auditor_(session) {}
 
     Result<void> run() {
         LastingError rejection;

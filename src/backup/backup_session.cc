@@ -191,7 +191,7 @@ CommandEnd BackupSession::run_to_end(
 }
 
 Result<void> BackupSession::check_store(agent::StoreUse use) {
-    const auto seen = agent::observe_store(permit.store_path, facts.store, use);
+    const auto seen = agent::observe_store(permit.store_path, host.state, facts.store, use);
     // Reading another store raises no condition.
     if (use != agent::StoreUse::Read || seen.wrong_path.empty()) {
         report_facts.store = seen;

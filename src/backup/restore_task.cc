@@ -12,6 +12,7 @@
 #include "backup/volume_copy.h"
 #include "base/shell_quote.h"
 #include "base/strings.h"
+#include "io/file_system.h"
 #include "io/files.h"
 #include "io/program_lookup.h"
 #include "io/spawn.h"
@@ -53,13 +54,6 @@ Result<void> move_restored_tree(const std::string& from, const std::string& to) 
         return failure("cannot move {} to {}; the job's log has the reason", from, to);
     }
     return {};
-}
-
-bool is_on_one_file_system(const std::string& a, const std::string& b) {
-    struct stat first{};
-    struct stat second{};
-    return ::stat(a.c_str(), &first) == 0 && ::stat(b.c_str(), &second) == 0 &&
-           first.st_dev == second.st_dev;
 }
 
 bool is_out_of_resources(const Error& error) {
@@ -229,7 +223,7 @@ private:
     /// Fails if the old files have to make room for the recovery, and the user has not agreed.
     Result<bool> can_keep_old_files(const std::string& into) const {
         NL_TRY(const PostgresDirectory data, PostgresDirectory::find(into));
-        const bool has_not_fitted = check_.has_filled_disk && is_on_one_file_system(into, ".");
+        const bool has_not_fitted = check_.has_filled_disk && io::is_on_one_file_system(into, ".");
         const bool has_space =
             !has_not_fitted &&
             free_disk_bytes(into) >= pending_wal_bytes(data) + node_reserve_bytes(into);
@@ -350,7 +344,7 @@ private:
             return permit_.no_helper_reason.empty() ? "no job declares a database in the volume"
                                                     : permit_.no_helper_reason;
         }
-        if (is_on_one_file_system(into, ".")) {
+        if (io::is_on_one_file_system(into, ".")) {
             return "";
         }
         const std::int64_t needed =

@@ -193,7 +193,7 @@ Result<void> BackupRun::check_store(const api::OutputStoreConfig& config) {
         return {};
     }
     NL_TRY(const api::StoreIdentity identity, api::store_identity(now));
-    const auto seen = observe_store(directory->second, identity, StoreUse::BackUp);
+    const auto seen = observe_store(directory->second, parts_.data_dir, identity, StoreUse::BackUp);
     NL_TRY_VOID(execute(api::record_store_observation(
         api::kLeaderObserver,
         seen,

@@ -18,8 +18,8 @@ constexpr Duration kStoreWatchInterval = seconds(5);
 
 }  // namespace
 
-BackupUpkeepLoop::BackupUpkeepLoop(ApiPump& pump, StringMap host_volumes)
-    : pump_(pump), host_volumes_(std::move(host_volumes)) {
+BackupUpkeepLoop::BackupUpkeepLoop(ApiPump& pump, StringMap host_volumes, std::string data_dir)
+    : pump_(pump), host_volumes_(std::move(host_volumes)), data_dir_(std::move(data_dir)) {
     loop_.start();
     loop_.must_post([this] { tick(); });
 }
@@ -96,10 +96,11 @@ void BackupUpkeepLoop::watch_store() {
         record({.configuration = identity->new_mark});
         return;
     }
-    std::packaged_task<api::StoreObservation()> observe([path = directory->second,
-                                                         wanted = *identity] {
-        return observe_store(path, wanted, StoreUse::Watch);
-    });
+    std::packaged_task<api::StoreObservation()> observe(
+        [path = directory->second, data_dir = data_dir_, wanted = *identity] {
+            return observe_store(path, data_dir, wanted, StoreUse::Watch);
+        }
+    );
     observation_ = observe.get_future();
     // A share whose server is down can block forever, which must not keep the agent from stopping.
     std::thread(std::move(observe)).detach();

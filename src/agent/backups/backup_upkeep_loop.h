@@ -14,7 +14,7 @@ namespace nl::agent {
 class BackupUpkeepLoop {
 public:
     /// `host_volumes` has the paths of this machine's static host volumes, by name.
-    BackupUpkeepLoop(ApiPump& pump, StringMap host_volumes);
+    BackupUpkeepLoop(ApiPump& pump, StringMap host_volumes, std::string data_dir);
     ~BackupUpkeepLoop();
     BackupUpkeepLoop(const BackupUpkeepLoop&) = delete;
     BackupUpkeepLoop& operator=(const BackupUpkeepLoop&) = delete;
@@ -28,6 +28,7 @@ private:
 
     ApiPump& pump_;
     StringMap host_volumes_;
+    std::string data_dir_;
     /// Valid while the store's directory is being read.
     std::future<api::StoreObservation> observation_;
     Instant next_observation_;

@@ -1,6 +1,7 @@
 #include "agent/backups/store_mark.h"
 
 #include "drivers/outputs/output_store.h"
+#include "io/file_system.h"
 #include "io/files.h"
 
 #include <algorithm>
@@ -37,8 +38,12 @@ Presence find_known_backup(const std::string& directory, std::string_view patter
 }
 
 /// Releases before 0.4.0 set no marks, and the cluster may have forgotten the backups on a disk
-/// that was rotated out.
-bool is_store_of_earlier_release(const std::string& path) {
+/// that was rotated out. They also wrote into a mount point whose share was missing, and those
+/// leftovers are on the machine's own disk.
+bool is_store_of_earlier_release(const std::string& path, const std::string& data_dir) {
+    if (io::is_on_one_file_system(path, "/") || io::is_on_one_file_system(path, data_dir)) {
+        return false;
+    }
     const auto has = [&](std::string_view name) {
         return find_known_backup(path, name) == Presence::Present;
     };
@@ -48,7 +53,10 @@ bool is_store_of_earlier_release(const std::string& path) {
 }  // namespace
 
 api::StoreObservation observe_store(
-    const std::string& path, const api::StoreIdentity& identity, StoreUse use
+    const std::string& path,
+    const std::string& data_dir,
+    const api::StoreIdentity& identity,
+    StoreUse use
 ) {
     if (path.empty() || identity.new_mark.empty()) {
         return {};
@@ -60,7 +68,8 @@ api::StoreObservation observe_store(
             return out;
         }
     }
-    Presence backups = is_store_of_earlier_release(path) ? Presence::Present : Presence::Absent;
+    Presence backups =
+        is_store_of_earlier_release(path, data_dir) ? Presence::Present : Presence::Absent;
     for (const std::string& pattern : identity.known_backups) {
         if (backups != Presence::Present) {
             backups = std::max(backups, find_known_backup(path, pattern));

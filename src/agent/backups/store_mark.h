@@ -15,9 +15,13 @@ enum class StoreUse : unsigned char {
     BackUp,
 };
 
-/// Compares the directory `path` with `identity`. Blocks for as long as its file system does.
+/// Compares the directory `path` with `identity`. `data_dir` is the agent's data directory, or a
+/// directory in it. Blocks for as long as the file system of `path` does.
 api::StoreObservation observe_store(
-    const std::string& path, const api::StoreIdentity& identity, StoreUse use
+    const std::string& path,
+    const std::string& data_dir,
+    const api::StoreIdentity& identity,
+    StoreUse use
 );
 
 /// Errors: FailedPrecondition, with the way out, if the directory is not the store.

@@ -421,7 +421,7 @@ Result<PermitFacts> permit_facts(const BackupTask& task, const Context& context)
     const std::string repository =
         backup_repository_name(task.alloc.namespace_(), order.from_type, order.from_name);
     PermitFacts out;
-    NL_TRY(out.store, store_identity(context, repository));
+    NL_TRY(out.store, store_identity(context, repository, order.action == model::kArchiveWal));
     if (const auto volume = volume_of_task(task, context);
         volume && order.action == model::kRestoreBackup) {
         NL_TRY(out.restore, restore_facts(*volume, order, context));

@@ -146,16 +146,18 @@ StoreRecord with_observation(
 
 }  // namespace
 
-Result<StoreIdentity> store_identity(const Context& context, const std::string& repository) {
+Result<StoreIdentity> store_identity(
+    const Context& context, const std::string& repository, bool is_frequent
+) {
     NL_TRY(const StoreRecord record, current_store_record(context));
     if (record.configuration.empty()) {
         return StoreIdentity{};
     }
     NL_TRY(const OutputStoreConfig store, output_store(context));
-    // Archivers ask every second, so all records are read only until the store has a mark.
-    auto repositories =
-        record.is_confirmed ? std::vector<std::string>() : recorded_repositories(context);
+    auto repositories = record.is_confirmed && is_frequent ? std::vector<std::string>()
+                                                           : recorded_repositories(context);
     if (!repository.empty()) {
+        std::erase(repositories, repository);
         repositories.insert(repositories.begin(), repository);
     }
     StoreIdentity out{

@@ -14,8 +14,11 @@ namespace nl::api {
 inline constexpr const char* kLeaderObserver = "leader";
 
 /// Returns an empty identity unless the store is a directory. `repository` is the one that the
-/// caller will use, if any. Errors: Unavailable.
-Result<StoreIdentity> store_identity(const Context& context, const std::string& repository = "");
+/// caller will use, if any. A caller that asks every few seconds sets `is_frequent`, and learns of
+/// the backups in other repositories only until the store has a mark. Errors: Unavailable.
+Result<StoreIdentity> store_identity(
+    const Context& context, const std::string& repository = "", bool is_frequent = true
+);
 
 /// Records what the node `observer` has found, unless that is known or outdated, and calls `then`.
 Outcome record_store_observation(

@@ -2,6 +2,8 @@
 
 import re
 import shutil
+import tempfile
+from pathlib import Path
 
 import pytest
 from backup_support import backup_agent, shell, static_volumes
@@ -43,8 +45,10 @@ def test_an_empty_mount_point_takes_no_backup_until_it_is_accepted(tmp_path):
     with Cluster() as cluster:
         agent = with_first_backup(cluster, tmp_path)
         unmount(tmp_path)
+        # An earlier release may have written to the bare mount point.
+        (tmp_path / "store/_backups").mkdir()
         assert "is not the store that this cluster has used" in shell(agent, BACK_UP, fails=True)
-        assert [one.name for one in (tmp_path / "store").iterdir()] == [".images"]
+        assert sorted(one.name for one in (tmp_path / "store").rglob("*")) == [".images", "_backups"]
         # The leader may record a look from before the unmount, which clears the condition until its next one.
         shell(agent, re.search("echo .*", until("the condition", lambda: advice(agent))[0])[0])
         shell(agent, BACK_UP)
@@ -80,15 +84,17 @@ def test_the_advice_accepts_a_second_nodes_own_directory(tmp_path):
 
 @long_test
 @pytest.mark.skipif(not earlier_release("16e6ff0"), reason="NL_OLD_BINARY does not name 16e6ff0")
-def test_disks_that_an_earlier_release_rotated_need_no_step(tmp_path):
-    with Cluster(earlier_release("16e6ff0")) as cluster:
-        agent = with_first_backup(cluster, tmp_path)
-        unmount(tmp_path)
+def test_disks_that_an_earlier_release_rotated_need_no_step():
+    # A disk is another file system than the machine's own.
+    with Cluster(earlier_release("16e6ff0")) as cluster, tempfile.TemporaryDirectory(dir="/dev/shm") as name:
+        folder = Path(name)
+        agent = with_first_backup(cluster, folder)
+        unmount(folder)
         shell(agent, BACK_UP)
         upgrade(agent)
         shell(agent, BACK_UP)
-        (tmp_path / "store").rename(tmp_path / "second")
-        (tmp_path / "share").rename(tmp_path / "store")
+        (folder / "store").rename(folder / "second")
+        (folder / "share").rename(folder / "store")
         shell(agent, BACK_UP)
 
 
