@@ -18,6 +18,7 @@ from harness import BINARY, until
 from installed import Machine
 
 VOLUME = "shop_data"
+STORE = 'volume {\n  name = "shared"\n}\n'
 AMPLE_MEGABYTES = 2000
 CONFIGURATION = """client {
   cpu_total_compute = 8000
@@ -80,6 +81,16 @@ class Shop(netns.NetCluster):
         netns.run("mount", "-t", "tmpfs", "-o", f"size={AMPLE_MEGABYTES}m,mode=755", "none", str(self.store))
         self.make_namespaces(2)
 
+    def empty_store(self):
+        """An archiver may write while its files are deleted."""
+
+        def is_emptied():
+            for entry in self.store.iterdir():
+                shutil.rmtree(entry, ignore_errors=True) if entry.is_dir() else entry.unlink()
+            return not list(self.store.iterdir())
+
+        until("an empty store", is_emptied)
+
     @contextlib.contextmanager
     def full_store(self):
         netns.run("mount", "-o", f"remount,size={shutil.disk_usage(self.store).used + (8 << 20)}", str(self.store))
@@ -129,7 +140,7 @@ class DatabaseMachine(Machine):
 
     def install_server(self):
         until("the node", self.install().ready_nodes)
-        self.cli("operator", "store", "apply", "-", given='volume {\n  name = "shared"\n}\n')
+        self.cli("operator", "store", "apply", "-", given=STORE)
         return self
 
     def upgrade(self):

@@ -2,9 +2,9 @@
 
 #include "agent/backups/restore_files.h"
 #include "agent/backups/store_check.h"
+#include "agent/backups/store_listing.h"
 #include "agent/backups/store_mark.h"
 #include "agent/http/buffered_response.h"
-#include "agent/images/layer_store.h"
 #include "api/backups/backup_status.h"
 #include "api/backups/store_identity.h"
 #include "api/batch_queue/batch_queue.h"
@@ -33,7 +33,6 @@ constexpr std::chrono::milliseconds kBackupRunPoll{50};
 constexpr Duration kBackupStepTimeout = hours(6);
 constexpr Duration kBackupPlacementTimeout = minutes(2);
 constexpr std::size_t kRecordedProblemsMax = 20;
-constexpr std::size_t kRecordedBackupsMax = 100;
 
 /// Calls `start` with a callback, and waits for the callback's argument.
 template <class T, class Start>
@@ -100,6 +99,8 @@ Result<std::vector<std::string>> BackupRun::run() {
         record.schedule_time = is_scheduled ? now.unix_ns : record.schedule_time;
         record.pin = result.pin;
         record.backups = result.backups;
+        record.listed_store = result.listed_store;
+        record.state_backup_error.clear();
         record.summary = result.summary;
         record.problems = result.problems;
     };
@@ -115,29 +116,11 @@ Result<void> BackupRun::back_up(WallTime started) {
             context().agent->name
         );
     }
+    store_version_ = api::store_version(context().state);
     NL_TRY(const api::OutputStoreConfig config, api::backup_store(context()));
-    NL_TRY(
-        const LayerStore store,
-        open_layer_store(context(), parts_.images, parts_.is_cancelled, kBackupTransferRetry)
-    );
-    if (!store.objects) {
-        return fail(
-            ErrorCode::FailedPrecondition,
-            "the server {} cannot reach the store: define client {{ host_volume \"{}\" }} on every "
-            "server",
-            context().agent->name,
-            config.volume
-        );
-    }
-    NL_TRY_VOID(check_store(config));
-    BackupArchive archive(*store.objects, record_.key, parts_.data_dir + "/server/backup.upload");
+    NL_TRY(const LayerStore store, prepare_store(config));
+    BackupArchive archive = open_archive(store);
     NL_TRY_VOID(archive.objects());
-    // The state must contain the key of volume backups, so that the recovery key covers them.
-    NL_TRY_VOID(execute(api::change_backup_keys(
-        context(),
-        [saved = record_.key_saved](api::BackupKeys& keys) { keys.saved = keys.saved || saved; },
-        [](const api::Context& c) -> api::Outcome { return api::write_empty(c.state.index()); }
-    )));
     const std::string id = api::cluster_backup_id(started);
     const std::size_t volumes = back_up_volumes(id);
     // The volumes may have taken hours.
@@ -145,14 +128,7 @@ Result<void> BackupRun::back_up(WallTime started) {
     NL_TRY(BackupManifest manifest, back_up_state(archive, id));
     manifest.store_volume = config.volume;
     NL_TRY(const std::size_t images, back_up_images(archive, manifest));
-    NL_TRY_VOID(archive.commit(id, manifest));
-    if (const auto listed = archive.backups(); listed && std::ranges::count(*listed, id) == 0) {
-        return fail(
-            ErrorCode::FailedPrecondition,
-            "the store does not list the new backup, so a restore might not find it: check the "
-            "store's prefix with `nomad-lite doctor`"
-        );
-    }
+    NL_TRY_VOID(commit(archive, id, manifest));
     record_.summary = fmt::format(
         "{}: the state, keys and CA, {} and {}",
         id,
@@ -178,11 +154,84 @@ Result<void> BackupRun::back_up(WallTime started) {
             add_problem("cannot delete old backups: " + pruned.error().message);
         }
     }
-    NL_TRY(const auto ids, archive.backups());
-    record_.backups.assign(
-        ids.end() - static_cast<std::ptrdiff_t>(std::min(ids.size(), kRecordedBackupsMax)),
-        ids.end()
+    NL_TRY(record_.backups, newest_cluster_backups(archive));
+    record_.listed_store = store_version_;
+    return {};
+}
+
+Result<void> BackupRun::run_for_state(const std::string& id) {
+    const std::string pin = context().agent->authority->facts().pin;
+    Result<void> done = back_up_only_state(id);
+    if (parts_.is_cancelled()) {
+        return fail(ErrorCode::Cancelled, "the backup was interrupted");
+    }
+    const auto store_result = [done, id, pin, backups = record_.backups, store = store_version_](
+                                  api::ClusterBackupRecord& record
+                              ) {
+        record.state_backup_error = done ? "" : done.error().message;
+        record.backups = backups;
+        record.listed_store = store;
+        if (done) {
+            record.pin = pin;
+            record.state_backup = id;
+        }
+    };
+    NL_TRY_VOID(execute(api::change_cluster_backup(context(), store_result)));
+    return done;
+}
+
+Result<void> BackupRun::back_up_only_state(const std::string& id) {
+    store_version_ = api::store_version(context().state);
+    NL_TRY(const api::OutputStoreConfig config, api::backup_store(context()));
+    NL_TRY(const LayerStore store, prepare_store(config));
+    BackupArchive archive = open_archive(store);
+    NL_TRY(BackupManifest manifest, back_up_state(archive, id));
+    manifest.store_volume = config.volume;
+    NL_TRY_VOID(commit(archive, id, manifest));
+    io::log_info("server", "wrote the cluster backup {}: only the state, keys and CA", id);
+    NL_TRY(record_.backups, newest_cluster_backups(archive));
+    return {};
+}
+
+Result<LayerStore> BackupRun::prepare_store(const api::OutputStoreConfig& config) {
+    NL_TRY(
+        LayerStore store,
+        open_layer_store(context(), parts_.images, parts_.is_cancelled, kBackupTransferRetry)
     );
+    if (!store.objects) {
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "the server {} cannot reach the store: define client {{ host_volume \"{}\" }} on every "
+            "server",
+            context().agent->name,
+            config.volume
+        );
+    }
+    NL_TRY_VOID(check_store(config));
+    // The state must contain the key of volume backups, so that the recovery key covers them.
+    NL_TRY_VOID(execute(api::change_backup_keys(
+        context(),
+        [saved = record_.key_saved](api::BackupKeys& keys) { keys.saved = keys.saved || saved; },
+        [](const api::Context& c) -> api::Outcome { return api::write_empty(c.state.index()); }
+    )));
+    return store;
+}
+
+BackupArchive BackupRun::open_archive(const LayerStore& store) const {
+    return {*store.objects, record_.key, parts_.data_dir + "/server/backup.upload"};
+}
+
+Result<void> BackupRun::commit(
+    BackupArchive& archive, const std::string& id, const BackupManifest& manifest
+) {
+    NL_TRY_VOID(archive.commit(id, manifest));
+    if (const auto listed = archive.backups(); listed && std::ranges::count(*listed, id) == 0) {
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "the store does not list the new backup, so a restore might not find it: check the "
+            "store's prefix with `nomad-lite doctor`"
+        );
+    }
     return {};
 }
 

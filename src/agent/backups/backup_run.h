@@ -5,6 +5,7 @@
 #include "agent/backups/backup_archive.h"
 #include "agent/config/features/image_settings.h"
 #include "agent/http/api_pump.h"
+#include "agent/images/layer_store.h"
 #include "api/backups/cluster_backup.h"
 
 namespace nl::agent {
@@ -25,9 +26,20 @@ public:
     /// Makes the backup, records the result, and returns its problems. Fails only if the result
     /// could not be recorded, in which case the backup remains due.
     Result<std::vector<std::string>> run();
+    /// Backs up only the state and the keys, which pauses no database and expires no backup. It
+    /// leaves the result of the last whole backup as it is. Fails if no backup was made.
+    Result<void> run_for_state(const std::string& id);
 
 private:
     Result<void> back_up(WallTime started);
+    Result<void> back_up_only_state(const std::string& id);
+    /// Opens and checks the store, and makes sure that the state has the key of volume backups.
+    Result<LayerStore> prepare_store(const api::OutputStoreConfig& config);
+    BackupArchive open_archive(const LayerStore& store) const;
+    /// Completes the backup, and checks that a restore would find it.
+    static Result<void> commit(
+        BackupArchive& archive, const std::string& id, const BackupManifest& manifest
+    );
     /// Fails if the store is a directory, and not the one that the cluster has used.
     Result<void> check_store(const api::OutputStoreConfig& config);
     /// Returns the number of volumes that were backed up.
@@ -46,6 +58,8 @@ private:
     Parts parts_;
     api::ClusterBackupRecord record_;
     bool is_scheduled_;
+    /// The api::store_version() of the store that this backup goes to.
+    std::int64_t store_version_{};
     /// The names of the volumes whose backups are inconsistent.
     std::vector<std::string> inconsistent_;
 };

@@ -1,6 +1,5 @@
 #include "agent/backups/cluster_backups.h"
 
-#include "agent/backups/backup_run.h"
 #include "agent/backups/restore_files.h"
 #include "agent/http/buffered_response.h"
 #include "api/host_volumes/volume_moves.h"
@@ -22,6 +21,9 @@ constexpr Duration kBackupCheckInterval = seconds(1);
 constexpr Duration kBackupRepeatDelay = seconds(15);
 /// A restore that has been unfinished for this long is reported as a failed backup.
 constexpr Duration kRestoreGracePeriod = hours(1);
+/// Requests to S3 can cost money, and a bucket cannot be swapped like a disk.
+constexpr Duration kDirectoryListingInterval = seconds(15);
+constexpr Duration kBucketListingInterval = hours(1);
 
 bool are_volumes_available(const state::Snapshot& state) {
     for (const model::HostVolume& volume : state.host_volumes()) {
@@ -63,7 +65,7 @@ void ClusterBackups::tick() {
 void ClusterBackups::carry_out(api::Outcome outcome) {
     const auto log_failure = [](const api::Response& response) {
         if (response.status != 200) {
-            io::log_warn("server", "failed to correct the restored state: {}", response.body);
+            io::log_warn("server", "failed to update the records of backups: {}", response.body);
         }
     };
     parts_.pump.carry_out(
@@ -111,6 +113,7 @@ bool ClusterBackups::drop_restored_requests(
 Result<void> ClusterBackups::back_up_if_due() {
     ApiBackend& backend = parts_.pump.backend();
     if (!backend.leader().self) {
+        listing_.reset();
         return {};
     }
     api::Context context = backend.context();
@@ -126,6 +129,7 @@ Result<void> ClusterBackups::back_up_if_due() {
                             record->pin != context.agent->authority->facts().pin &&
                             are_volumes_available(context.state);
     if (!is_scheduled && !has_new_ca && record->requested == record->completed) {
+        look_after_store(std::move(*record), std::move(context));
         return {};
     }
     if (io::exists(parts_.data_dir + kRestoreManifestFile) &&
@@ -134,17 +138,95 @@ Result<void> ClusterBackups::back_up_if_due() {
     }
     // A backup can take hours, and should not keep an old version of the state in memory.
     context.state = {};
-    const auto is_cancelled = [this, &backend] { return is_stopping_ || !backend.leader().self; };
-    BackupRun run(
-        {parts_.pump, parts_.images, parts_.data_dir, is_cancelled},
-        std::move(*record),
-        is_scheduled
-    );
+    // A listing that has already begun would miss this backup.
+    listing_.reset();
+    BackupRun run(run_parts(), std::move(*record), is_scheduled);
     NL_TRY(const auto problems, run.run());
     if (!problems.empty()) {
         io::log_error("server", "the cluster backup is incomplete: {}", fmt::join(problems, "; "));
     }
     return {};
+}
+
+void ClusterBackups::look_after_store(api::ClusterBackupRecord record, api::Context context) {
+    const std::int64_t version = api::store_version(context.state);
+    // A first store gets its schedule a moment after it was configured.
+    if (const auto settings = std::pair(version, record.plan.schedule); settings != listed_for_) {
+        listed_for_ = settings;
+        state_backup_id_.clear();
+        listing_.reset();
+        next_listing_ = {};
+    }
+    const auto store = api::backup_store(context);
+    if (!store || record.key.empty() || io::exists(parts_.data_dir + kRestoreManifestFile)) {
+        return;
+    }
+    if (io::now() >= next_state_backup_ &&
+        api::has_volume_newer_than_state_backup(record, context)) {
+        listing_.reset();
+        context.state = {};
+        back_up_state(std::move(record));
+        return;
+    }
+    if (!listing_ && io::now() >= next_listing_) {
+        listing_.emplace(context, parts_.images, parts_.data_dir, record.key);
+    }
+    const auto ids = listing_ ? listing_->take() : std::nullopt;
+    if (!ids) {
+        return;
+    }
+    listing_.reset();
+    next_listing_ = io::now() + kDirectoryListingInterval;
+    const bool is_listed = record.listed_store == version;
+    if (!*ids) {
+        // Until a store has been listed, the status must say why it has no backup.
+        const std::string error = "cannot list the store's backups: " + ids->error().message;
+        if (!is_listed && error != record.state_backup_error) {
+            carry_out(api::change_cluster_backup(context, [error](auto& latest) {
+                latest.state_backup_error = error;
+            }));
+        }
+        return;
+    }
+    const std::vector<std::string>& found = **ids;
+    if (found.empty() && !record.plan.schedule.empty()) {
+        record.backups.clear();
+        context.state = {};
+        back_up_state(std::move(record));
+        return;
+    }
+    if (!is_listed || found != record.backups) {
+        carry_out(api::change_cluster_backup(context, [found, version](auto& latest) {
+            latest.backups = found;
+            latest.listed_store = version;
+            latest.state_backup_error.clear();
+        }));
+    }
+    if (store->kind == "s3") {
+        next_listing_ = io::now() + kBucketListingInterval;
+    }
+}
+
+void ClusterBackups::back_up_state(api::ClusterBackupRecord record) {
+    // A repeated attempt overwrites the objects of the last one, so failures cannot fill the store.
+    if (state_backup_id_.empty()) {
+        state_backup_id_ = api::cluster_backup_id(io::wall_now());
+    }
+    const auto done =
+        BackupRun(run_parts(), std::move(record), false).run_for_state(state_backup_id_);
+    if (done) {
+        state_backup_id_.clear();
+    } else {
+        next_state_backup_ = io::now() + kBackupRepeatDelay;
+        io::log_warn("server", "cannot back up the cluster's state: {}", done.error().message);
+    }
+}
+
+BackupRun::Parts ClusterBackups::run_parts() {
+    const auto is_cancelled = [this] {
+        return is_stopping_ || !parts_.pump.backend().leader().self;
+    };
+    return {parts_.pump, parts_.images, parts_.data_dir, is_cancelled};
 }
 
 }  // namespace nl::agent

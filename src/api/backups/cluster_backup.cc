@@ -30,7 +30,7 @@ constexpr Duration kNewDatabaseBackupDelay = seconds(30);
 std::optional<WallTime> backup_for_new_database(
     const ClusterBackupRecord& record, const Context& context
 ) {
-    const bool is_first = record.backups.empty() && record.problems.empty();
+    const bool is_first = record.summary.empty() && record.problems.empty();
     std::int64_t created = 0;
     for (const model::HostVolume& volume : context.state.host_volumes()) {
         // This extra backup would fail while a volume is away, as it is just after a restore.
@@ -60,8 +60,40 @@ Result<server::Launches> launches_of_plan(const ClusterBackupPlan& plan, const C
     return server::Launches::of(periodic, context.agent->zones.get());
 }
 
+/// Returns the IDs of the backups that are known to be in the store that is configured now.
+std::vector<std::string> backups_in_current_store(
+    const ClusterBackupRecord& record, const Context& context
+) {
+    std::vector<std::string> ids = record.backups;
+    if (const std::int64_t version = store_version(context.state); record.listed_store != version) {
+        const std::string configured = cluster_backup_id(WallTime{version});
+        std::erase_if(ids, [&](const std::string& id) { return id <= configured; });
+    }
+    return ids;
+}
+
+/// Describes the last attempt's backup if it is among `ids`, and otherwise the newest of those.
+std::string summary_of_backups(
+    const ClusterBackupRecord& record, const std::vector<std::string>& ids
+) {
+    if (std::ranges::count(ids, record.summary.substr(0, record.summary.find(':'))) > 0) {
+        return record.summary;
+    }
+    // After a failure, `cluster backup` would present any summary as its result.
+    if (ids.empty() || !record.problems.empty()) {
+        return "";
+    }
+    return ids.back() + (ids.back() == record.state_backup ? ": only the state, keys and CA" : "");
+}
+
 Result<Value::Map> cluster_backup_fields(const Context& context) {
     NL_TRY(const ClusterBackupRecord record, cluster_backup_record(context));
+    const std::vector<std::string> backups = backups_in_current_store(record, context);
+    std::vector<std::string> problems = record.problems;
+    if (problems.empty() && backups.empty() && !record.plan.schedule.empty() &&
+        !record.state_backup_error.empty()) {
+        problems.push_back(record.state_backup_error);
+    }
     const auto list = [](const std::vector<std::string>& all) {
         return Value::List(all.begin(), all.end());
     };
@@ -74,9 +106,9 @@ Result<Value::Map> cluster_backup_fields(const Context& context) {
         {"KeySaved", record.key_saved},
         {"Requested", record.requested},
         {"Completed", record.completed},
-        {"Backups", list(record.backups)},
-        {"Summary", record.summary},
-        {"Problems", list(record.problems)}
+        {"Backups", list(backups)},
+        {"Summary", summary_of_backups(record, backups)},
+        {"Problems", list(problems)}
     };
 }
 
@@ -194,6 +226,11 @@ std::string cluster_backup_id(WallTime time) {
     return id;
 }
 
+std::int64_t store_version(const state::Snapshot& state) {
+    const state::VariableRow* store = state.variable(kStoreNamespace, kStorePath);
+    return store == nullptr ? 0 : store->meta.modify_time;
+}
+
 Result<ClusterBackupRecord> cluster_backup_record(const Context& context) {
     if (!context.agent->authority) {
         return fail(
@@ -229,6 +266,26 @@ std::optional<WallTime> next_cluster_backup(
     const auto next = launches ? launches->next(WallTime{record.schedule_time}) : std::nullopt;
     const auto early = backup_for_new_database(record, context);
     return next && early ? std::min(next, early) : next;
+}
+
+bool has_volume_newer_than_state_backup(const ClusterBackupRecord& record, const Context& context) {
+    if (record.plan.schedule.empty() || record.listed_store != store_version(context.state) ||
+        record.backups.empty() || record.backups.back() != record.state_backup) {
+        return false;
+    }
+    for (const model::HostVolume& volume : context.state.host_volumes()) {
+        // A volume from before the clock was set back would make every backup outdated.
+        const std::string created = cluster_backup_id(WallTime{volume.create_time});
+        if (created < record.state_backup || created >= cluster_backup_id(context.wall)) {
+            continue;
+        }
+        const auto known =
+            backup_record(context, backup_repository_name(volume.namespace_, "host", volume.name));
+        if (known && !last_backup_id(*known, volume.id).empty()) {
+            return true;
+        }
+    }
+    return false;
 }
 
 std::span<const Route> cluster_backup_routes() {

@@ -39,6 +39,12 @@ struct ClusterBackupRecord {
     std::vector<std::string> problems;
     /// The time of the last manual request.
     std::int64_t request_time{};
+    /// The store_version() for which `backups` was listed; 0 if an earlier release wrote it.
+    std::int64_t listed_store{};
+    /// The ID of the last backup that has only the state and the keys, which a store without any
+    /// backup gets at once, and the error of the last attempt to make one.
+    std::string state_backup;
+    std::string state_backup_error;
     NL_FIELDS(
         ClusterBackupRecord,
         (1, key),
@@ -51,12 +57,18 @@ struct ClusterBackupRecord {
         (8, backups),
         (9, summary),
         (10, problems),
-        (11, request_time)
+        (11, request_time),
+        (12, listed_store),
+        (13, state_backup),
+        (14, state_backup_error)
     )
 };
 
 /// Returns an ID such as "20270131T030000Z", which sorts by time.
 std::string cluster_backup_id(WallTime time);
+
+/// Returns the time at which the store was last configured, or 0 if it never was.
+std::int64_t store_version(const state::Snapshot& state);
 
 /// Returns an empty record if there is none. Errors: InvalidArgument without `managed_tls`;
 /// Unavailable.
@@ -69,6 +81,10 @@ Outcome change_cluster_backup(
 std::optional<WallTime> next_cluster_backup(
     const ClusterBackupRecord& record, const Context& context
 );
+
+/// Returns true if the store's newest cluster backup has only the state, and does not know a volume
+/// that has been backed up there. A restore would not bring that volume or its job back.
+bool has_volume_newer_than_state_backup(const ClusterBackupRecord& record, const Context& context);
 
 /// Registers the job `job_id`, which backs up a volume with the commands of its schedule.
 Outcome start_volume_backup(

@@ -81,8 +81,7 @@ std::string wrong_store_advice(const OutputStoreConfig& store) {
 Result<std::vector<std::string>> backups_in_store(
     const Context& context, const std::vector<std::string>& repositories
 ) {
-    const std::int64_t since =
-        context.state.variable(kStoreNamespace, kStorePath)->meta.modify_time;
+    const std::int64_t since = store_version(context.state);
     std::vector<std::string> out;
     if (const auto cluster = cluster_backup_record(context)) {
         for (const std::string& id : cluster->backups) {

@@ -52,6 +52,9 @@ Result<int> show_cluster_backups(Context& context, Api& api) {
     if (!status["Backups"].list().empty()) {
         context.ui().section("Backups");
         context.ui().line(join(texts(status["Backups"].list()), "\n"));
+    } else {
+        context.line("\nThe store has no cluster backup, so the recovery key restores nothing yet."
+        );
     }
     print_uncovered_mounts(context, status);
     warn_of_unsaved_recovery_key(context, status);
@@ -140,7 +143,15 @@ void offer_cluster_backups(const Context& context, Api& api, bool is_first_store
             "Cannot tell whether cluster backups are scheduled: " + status.error().message
         );
     }
-    if (!status || !Doc(*status)["Schedule"].text().empty()) {
+    if (!status) {
+        return;
+    }
+    if (!Doc(*status)["Schedule"].text().empty()) {
+        context.line(
+            "If this store has no cluster backup, the state and keys are backed up there within a "
+            "minute; `{} cluster backup` also backs up the volumes now",
+            context.program()
+        );
         return;
     }
     const Value::Map plan{{"Schedule", kDefaultClusterSchedule}, {"Keep", kDefaultClusterBackups}};
@@ -153,7 +164,8 @@ void offer_cluster_backups(const Context& context, Api& api, bool is_first_store
         return;
     }
     context.line(
-        "Jobs, variables and keys are not backed up. To change that: {} cluster backup -schedule "
+        "Jobs, variables and keys are not backed up, so the recovery key cannot restore from a new "
+        "store. To change that: {} cluster backup -schedule "
         "\"{}\" -keep {}",
         context.program(),
         kDefaultClusterSchedule,

@@ -7,10 +7,12 @@ import random
 import re
 import shutil
 import threading
+import time
 from pathlib import Path
 
 import pytest
-from compose_database import AMPLE_MEGABYTES, LAYOUTS, ROLES, SETTING, SETTINGS, VOLUME, DatabaseMachine, Shop
+from backup_support import TIMEOUT
+from compose_database import AMPLE_MEGABYTES, LAYOUTS, ROLES, SETTING, SETTINGS, STORE, VOLUME, DatabaseMachine, Shop
 from harness import BINARY, POLL, earlier_release, until
 from postgres_support import IS_USABLE
 from private_network import long_test
@@ -75,8 +77,8 @@ class RandomHistory:
         self.rng, self.server, self.host, self.moments = rng, server, host, []
 
     def run(self, count):
-        steps = [self.write, self.back_up, self.go_back, self.restore_from_full_store, self.lose_the_share]
-        for step in [self.write, *self.rng.choices(steps, [6, 1, 2, 2, 1], k=count)]:
+        steps = [self.write, self.back_up, self.go_back, self.restore_from_full_store, self.lose_the_share, self.replace_the_store]
+        for step in [self.write, *self.rng.choices(steps, [6, 1, 2, 2, 1, 1], k=count)]:
             print(step.__name__)
             step()
             self.remember()
@@ -126,6 +128,18 @@ class RandomHistory:
         self.server.wait_archived()
         self.server.nomad("volume", "backup", VOLUME)
 
+    def replace_the_store(self):
+        """The backup disk dies with all earlier moments. The step ends once the status reports a backup on the new one."""
+        last, since = self.server.status()["LastBackupID"], time.time_ns()
+        self.host.cluster.empty_store()
+        self.moments.clear()
+        self.server.cli("operator", "store", "apply", "-", given=STORE)
+
+        def is_backed_up(status):
+            return status["LastBackupID"] != last and status["RestorableTime"] > since and not status["Problem"] and not status["RunningJobID"]
+
+        until("a base backup in the new store", lambda: is_backed_up(self.server.status()), TIMEOUT)
+
     def write(self):
         self.host.sql(self.rng.choice([
             f"insert into orders (note) select md5(random()::text) from generate_series(1, {self.rng.choice([1, 100, 30_000])})",
@@ -168,7 +182,7 @@ def test_every_restore_gives_what_the_database_held_at_its_time(seed):
     layout, role, settings = (rng.choice(list(table)) for table in (LAYOUTS, ROLES, SETTINGS))
     keys = rng.choice([{}, {"user": "999:999"}]) | rng.choice([{}, {}, {"mem_reservation": "16m"}])
     is_tight = rng.random() < 0.4
-    command = rng.choice(["volume restore -replace", "volume restore -to", "node remove -yes -restore-to", "install -restore"])
+    command = rng.choice(["volume restore -replace", "volume restore -to", "node remove -yes -restore-to", *["install -restore"] * 3])
     copies = rng.choice([None, {"before": rng.random() < 0.6, "restores": rng.choice([1, 2])}])
     print(f"{seed=} {layout=} {role=} {settings=} {keys=} {is_tight=} {command=} {copies=}")
     with Shop(LAYOUTS[layout], ROLES[role], SETTINGS[settings], keys) as shop:
@@ -177,9 +191,11 @@ def test_every_restore_gives_what_the_database_held_at_its_time(seed):
         if copies:
             history.copy_files(**copies)
         server.archive()
-        history.run(int(os.environ.get("NL_RESTORE_STEPS", "20")))
+        steps = int(os.environ.get("NL_RESTORE_STEPS", "20"))
+        # The whole machine is lost after any step, and nobody has asked for a cluster backup.
+        history.run(rng.randrange(steps + 1) if command == "install -restore" else steps)
         # A file that is mounted writable is a second volume, which only the cluster's backup has.
-        if command == "install -restore" or settings == "config_file":
+        if settings == "config_file":
             server.nomad("cluster", "backup")
         if is_tight:
             # 30 MB of WAL become 320 MB of pages.

@@ -43,7 +43,7 @@ def deploy(cluster, s3, folder, database):
     database.sql("alter role app password 'only-in-the-cluster'", "create table orders as select 'first' as name",
                  "copy (values ('local all all trust'), ('local replication all trust'), ('host all all all md5')) to program 'cat > pg_hba.conf'",
                  "select pg_reload_conf()")
-    until("the automatic cluster backup", lambda: machine.get("/v1/cluster/backup")["Backups"], TIMEOUT)
+    until("the automatic cluster backup", lambda: "1 volume" in machine.get("/v1/cluster/backup")["Summary"], TIMEOUT)
     database.sql("insert into orders values ('after the cluster backup')")
     wait_restorable(lambda: machine.get(f"/v1/volume/backup/{database.volume}"))
     words = shlex.split(block_of("lost-servers.md", "sudo ./nomad-lite install -restore"))[2:]
