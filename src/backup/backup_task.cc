@@ -209,6 +209,9 @@ private:
         if (directory.empty) {
             return back_up_nothing();
         }
+        if (const auto data = PostgresDirectory::find(directory.path)) {
+            database_ = data->identity();
+        }
         if (permit_.database == model::kPostgres && !permit_.command_alloc.empty()) {
             NL_TRY(const PostgresDirectory data, PostgresDirectory::find(directory.path));
             // A server in recovery cannot start a history, so its files are copied at one instant.
@@ -244,7 +247,8 @@ private:
             .backup = backup,
             .root = root,
             .continues = permit_.continues,
-            .is_extra = permit_.streams && permit_.order.plan.keep == 0
+            .is_extra = permit_.streams && permit_.order.plan.keep == 0,
+            .database = database_
         };
     }
 
@@ -506,6 +510,8 @@ private:
     model::BackupReport& report_;
     /// The volume's previous backup.
     std::string parent_;
+    /// As in ResticSnapshot.
+    std::string database_;
     /// The backup was read in place, and no file changed meanwhile.
     bool is_unchanged_{false};
     Restorability restorability_{Restorability::Consistent};

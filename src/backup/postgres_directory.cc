@@ -71,6 +71,11 @@ Bytes PostgresDirectory::system_id() const {
     return files.read("global/pg_control").value_or("").substr(0, sizeof(std::uint64_t));
 }
 
+std::string PostgresDirectory::identity() const {
+    const auto head = wal_head();
+    return head ? database_identity(read_wal_header(files, head->current.name()).value_or("")) : "";
+}
+
 bool PostgresDirectory::is_in_use() const {
     return files.has("postmaster.pid") && !files.has("backup_label");
 }

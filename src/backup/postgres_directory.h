@@ -52,6 +52,8 @@ struct PostgresDirectory {
     /// Returns the identifier that a database shares with its backups and standbys, if it is
     /// readable.
     Bytes system_id() const;
+    /// Returns database_identity(), or "" if the WAL is not readable.
+    std::string identity() const;
     /// Returns an empty marker if there is no valid one for `series`.
     ArchiveMarker marker(const std::string& series) const;
     Result<void> write_marker(const ArchiveMarker& marker) const;

@@ -168,6 +168,24 @@ std::uint64_t wal_segment_bytes(BytesView header) {
     return is_header ? bytes : 0;
 }
 
+Bytes wal_system_id(BytesView header) {
+    constexpr std::size_t kSystemIdAt = 24;
+    return header.size() < kWalSegmentHeaderBytes
+               ? Bytes()
+               : Bytes(header.substr(kSystemIdAt, sizeof(std::uint64_t)));
+}
+
+std::string database_identity(BytesView header) {
+    const Bytes id = wal_system_id(header);
+    return id.empty() ? ""
+                      : hex_encode(header.substr(0, sizeof(std::uint16_t))) + "-" + hex_encode(id);
+}
+
+bool has_same_major_version(std::string_view identity, std::string_view other) {
+    return !identity.empty() &&
+           identity.substr(0, identity.find('-')) == other.substr(0, other.find('-'));
+}
+
 std::uint32_t wal_page_timeline(BytesView page, std::uint64_t position) {
     return wal_field<std::uint64_t>(page, kWalPagePositionAt) == position
                ? wal_field<std::uint32_t>(page, kWalPageTimelineAt)

@@ -43,6 +43,14 @@ std::vector<WalTimeline> parse_wal_history(std::string_view history, std::uint32
 
 /// Returns the segment size in a segment's header, or 0 if `header` is not one.
 std::uint64_t wal_segment_bytes(BytesView header);
+/// Returns the system identifier in a segment's header, or no bytes if it is too short. A database
+/// shares it with its backups and standbys, and it also begins pg_control.
+Bytes wal_system_id(BytesView header);
+/// Returns "FORMAT-ID" for a segment's header, or "" if it is too short. FORMAT changes with each
+/// major version of PostgreSQL, and ID is the system identifier. Both are hexadecimal.
+std::string database_identity(BytesView header);
+/// Compares two results of database_identity(). An empty one matches nothing.
+bool has_same_major_version(std::string_view identity, std::string_view other);
 /// Returns the timeline of the page at the start of `page`, or 0 if it does not belong at
 /// `position`. PostgreSQL reuses files, so a segment has old pages after its written ones.
 std::uint32_t wal_page_timeline(BytesView page, std::uint64_t position);

@@ -1,5 +1,6 @@
 #include "backup/recovery_plan.h"
 
+#include "backup/database_histories.h"
 #include "backup/replica_set.h"
 
 #include <fmt/ranges.h>
@@ -182,6 +183,35 @@ TEST_F(RecoveryPlanTest, AnotherVolumesWalDoesNotExpireWhileItHasBackups) {
     add_archive("B", 60, 99, "A", "b1").series = kNextSeries;
     add_backup("b2", 90, "B");
     EXPECT_EQ(expired(kNextSeries), "B<90");
+}
+
+TEST_F(RecoveryPlanTest, ANewDatabaseCompetesWithTheOldOnesOfItsMajorVersion) {
+    const auto choices = [&](const char* chosen, std::int64_t since) {
+        std::vector<std::string> out;
+        for (const auto& one :
+             competing_histories(snapshots_, archives_, chosen, WallTime{since})) {
+            out.push_back(fmt::format("{} {}-{}", one.selector, one.first.unix_ns, one.last.unix_ns)
+            );
+        }
+        return fmt::format("{}", fmt::join(out, ", "));
+    };
+    const auto add = [&](const char* id, std::int64_t time, const char* database, const char* wal) {
+        add_backup(id, time, wal);
+        snapshots_.back().database = database;
+    };
+    add_archive("old", 10, 29);
+    add("unlabeled", 5, "", "");
+    add("a", 11, "15-aa", "old");
+    add("b", 20, "15-aa", "old");
+    EXPECT_EQ(choices("b", 0), "");
+    add("c", 30, "15-bb", "");
+    add("d", 31, "15-bb", "");
+    EXPECT_EQ(choices("d", 30), "old 11-29, d 30-31");
+    // The change is too old, the user has gone back, or the major version is new.
+    EXPECT_EQ(choices("d", 31), "");
+    EXPECT_EQ(choices("b", 0), "");
+    add("e", 40, "17-cc", "");
+    EXPECT_EQ(choices("e", 0), "");
 }
 
 }  // namespace

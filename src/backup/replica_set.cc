@@ -6,10 +6,6 @@ namespace nl::backup {
 namespace {
 
 constexpr const char* kPatroniFile = "patroni.dynamic.json";
-/// A primary and its standbys share the system identifier. It begins pg_control, and is in the
-/// header of every WAL segment.
-constexpr std::size_t kSystemIdBytes = 8;
-constexpr std::size_t kSegmentSystemIdAt = 24;
 
 struct ArchiveSpan {
     const WalArchive* first{};
@@ -29,15 +25,9 @@ Map<ArchiveSpan> spans_of_series(const std::vector<WalArchive>& archives) {
     return out;
 }
 
-/// Returns no bytes if the archive's last segment is gone.
 Result<Bytes> archived_system_id(WalStore& store, const WalArchive& archive) {
-    const auto segment = store.read_segment(archive, archive.last);
-    if (!segment && segment.error().code != ErrorCode::NotFound) {
-        return std::unexpected(segment.error());
-    }
-    return segment && segment->size() >= kWalSegmentHeaderBytes
-               ? segment->substr(kSegmentSystemIdAt, kSystemIdBytes)
-               : Bytes();
+    NL_TRY(const Bytes header, store.last_segment_header(archive));
+    return wal_system_id(header);
 }
 
 }  // namespace

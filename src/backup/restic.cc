@@ -51,6 +51,7 @@ constexpr std::string_view kConsistencyTag = "consistency=";
 constexpr std::string_view kContinuesTag = "continues=";
 constexpr std::string_view kArchiveTag = "wal-archive=";
 constexpr std::string_view kWalStartTag = "wal-start=";
+constexpr std::string_view kDatabaseTag = "postgres=";
 constexpr std::string_view kFormatTag = "format=";
 /// restic records when a stream began, but a base backup is of the time when it ended.
 constexpr std::string_view kEndTimeTag = "end-time=";
@@ -172,6 +173,7 @@ std::string tags_of(const ResticSnapshot& labels) {
           std::pair(kContinuesTag, labels.continues),
           std::pair(kFormatTag, labels.backup.format),
           std::pair(kArchiveTag, labels.backup.archive),
+          std::pair(kDatabaseTag, labels.database),
           std::pair(kWalStartTag, labels.wal_start)}) {
         if (!value.empty()) {
             tags.push_back(fmt::format("{}{}", tag, value));
@@ -253,6 +255,7 @@ void read_snapshot_tags(const Value& item, ResticSnapshot& into) {
               std::pair(kContinuesTag, &into.continues),
               std::pair(kFormatTag, &into.backup.format),
               std::pair(kArchiveTag, &into.backup.archive),
+              std::pair(kDatabaseTag, &into.database),
               std::pair(kWalStartTag, &into.wal_start),
               std::pair(kLabelsOfTag, &into.labels_of)}) {
             if (tag.starts_with(prefix)) {

@@ -35,6 +35,8 @@ struct ResticSnapshot {
     bool has_dump{};
     /// True if a `before` command prepared it.
     bool has_before{};
+    /// The database_identity() of its PostgreSQL; empty if it has none, or if that is unknown.
+    std::string database{};
 };
 
 /// Parses the output of `restic snapshots --json`, oldest first. Errors: InvalidArgument.

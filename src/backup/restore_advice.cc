@@ -56,4 +56,19 @@ void print_restore_choices(
     );
 }
 
+std::string describe_database_histories(
+    const BackupSession& session, const std::vector<DatabaseHistory>& histories
+) {
+    std::string out;
+    for (const DatabaseHistory& one : histories) {
+        out += fmt::format(
+            "\nTo restore the database that was backed up from {} to {}:\n    {}",
+            session.host.time(one.first),
+            session.host.time(one.last),
+            repeated_restore(session, "-backup " + one.selector)
+        );
+    }
+    return out;
+}
+
 }  // namespace nl::backup

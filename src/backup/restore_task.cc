@@ -102,6 +102,7 @@ public:
         if (!is_lost && members_.empty()) {
             NL_TRY_VOID(check_history_is_unambiguous());
         }
+        NL_TRY_VOID(check_database_is_unambiguous());
         session_.watches = true;
         auto takeover = is_lost ? takeover_of_old_archive() : std::nullopt;
         may_advise_force_ = !takeover;
@@ -278,6 +279,51 @@ private:
             order_.from_name,
             describe_histories(histories)
         );
+    }
+
+    /// Earlier releases did not label their backups, but a base backup's WAL names its database.
+    void identify_base_backups() {
+        StringMap by_archive;
+        for (ResticSnapshot& one : all_) {
+            const auto archive = std::ranges::find(archives_, one.backup.archive, &WalArchive::id);
+            if (!one.database.empty() || archive == archives_.end() || !store_ ||
+                one.backup.series != plan_.snapshot.backup.series) {
+                continue;
+            }
+            if (!by_archive.contains(archive->id)) {
+                by_archive[archive->id] =
+                    database_identity(store_->last_segment_header(*archive).value_or(""));
+            }
+            one.database = by_archive.at(archive->id);
+        }
+    }
+
+    /// The same holds for a database that was created in a volume whose files were deleted.
+    Result<void> check_database_is_unambiguous() {
+        if (!order_.backup_id.empty() || order_.target_time != 0 || !members_.empty()) {
+            return {};
+        }
+        identify_base_backups();
+        const auto histories = competing_histories(
+            all_, archives_, plan_.snapshot.backup.id, session_.now() - kNewHistoryAge
+        );
+        if (histories.empty()) {
+            return {};
+        }
+        const std::string problem = fmt::format(
+            "the database in \"{}\" was created anew within the last week, and may be empty",
+            order_.from_name
+        );
+        const std::string choices = describe_database_histories(session_, histories);
+        if (session_.facts.restore.can_ask_user) {
+            host_.line("{}", strings::trim_left(choices));
+            return failure(
+                "{}. The volume is unchanged; choose a database with one of the commands above",
+                problem
+            );
+        }
+        host_.line("Warning: {}. The newest is restored.{}", problem, choices);
+        return {};
     }
 
     /// Lets PostgreSQL recover in the helper task, while the volume still has its old files.

@@ -193,6 +193,14 @@ Result<Bytes> WalStore::read_segment(const WalArchive& archive, std::int64_t num
     return stored;
 }
 
+Result<Bytes> WalStore::last_segment_header(const WalArchive& archive) {
+    const auto segment = read_segment(archive, archive.last);
+    if (!segment && segment.error().code != ErrorCode::NotFound) {
+        return std::unexpected(segment.error());
+    }
+    return segment ? segment->substr(0, kWalSegmentHeaderBytes) : Bytes();
+}
+
 Result<std::optional<WalFence>> WalStore::fence(const std::string& archive_id) {
     const auto json = read(kWalFencesDirectory + archive_id);
     if (!json && json.error().code == ErrorCode::NotFound) {

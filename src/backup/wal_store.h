@@ -92,6 +92,8 @@ public:
     Result<void> write_segment(const WalArchive& archive, std::int64_t number, BytesView data);
     /// Errors: NotFound, Corruption, and those of the store.
     Result<Bytes> read_segment(const WalArchive& archive, std::int64_t number);
+    /// Returns no bytes if the archive's last segment is gone.
+    Result<Bytes> last_segment_header(const WalArchive& archive);
 
     Result<std::optional<WalFence>> fence(const std::string& archive_id);
     Result<void> write_fence(const std::string& archive_id, const WalFence& fence);

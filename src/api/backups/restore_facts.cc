@@ -36,6 +36,8 @@ Result<RestoreFacts> restore_facts(
     out.replaces_lost = operation != nullptr && server::is_running(*operation);
     // Only `install -restore` asks for as much as the store can give.
     out.skips_failed = out.replaces_lost && operation->skip_missing && order.backup_id.empty();
+    out.can_ask_user = !out.replaces_lost ||
+                       (operation->type == model::kRestoreOperation && !operation->skip_missing);
     const auto scheduled = scheduled_order(context, volume);
     out.has_before = scheduled && !scheduled->plan.before.empty();
     return out;

@@ -54,13 +54,17 @@ struct RestoreFacts {
     bool skips_failed{};
     /// True if the volume's schedule has a `before` command. Older backups do not record that.
     bool has_before{};
+    /// True if the restore is a command of its own, so that refusing it interrupts no recovery of
+    /// a node or a cluster.
+    bool can_ask_user{};
     NL_FIELDS(
         RestoreFacts,
         (1, archived_until),
         (2, failing_series),
         (3, replaces_lost),
         (4, skips_failed),
-        (5, has_before)
+        (5, has_before),
+        (6, can_ask_user)
     )
 };
 
