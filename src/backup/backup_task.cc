@@ -278,6 +278,7 @@ private:
         labels.has_live_postgres = data && data->is_in_use();
         labels.has_dump = has_fresh_dump(directory.path, "dump.sql", now());
         labels.has_before = !permit_.order.plan.before.empty();
+        session_.report_facts.has_dump = labels.has_dump || labels.has_before;
         NL_TRY(auto made, restic.back_up(directory.path, labels, parent_));
         const auto after = survey_volume(directory.path);
         is_unchanged_ = is_watched && after && after->digest == before->digest;

@@ -51,6 +51,8 @@ struct BackupSeries {
     bool was_empty{};
     /// As in model::VolumeBackupStatus.
     std::string restore_warning;
+    /// As in ReportFacts, for the last successful backup.
+    bool has_dump{};
     NL_FIELDS(
         BackupSeries,
         (1, backup_time),
@@ -69,7 +71,8 @@ struct BackupSeries {
         (14, is_untested),
         (15, test_warning),
         (16, was_empty),
-        (17, restore_warning)
+        (17, restore_warning),
+        (18, has_dump)
     )
 };
 

@@ -656,6 +656,7 @@ Outcome store_backup_report(
     const model::BackupOrder& order,
     WallTime started,
     const model::BackupReport& report,
+    const ReportFacts& facts,
     const Context& context
 ) {
     const std::string repository = backup_repository_name(ns, order.from_type, order.from_name);
@@ -670,8 +671,12 @@ Outcome store_backup_report(
     return change_backup_record(
         context,
         repository,
-        [order, report, started, now = context.wall](BackupRecord& record) {
+        [order, report, facts, started, now = context.wall](BackupRecord& record) {
             record_backup_report(record, order, report, started, now);
+            if (const auto own = record.series.find(report.series);
+                own != record.series.end() && !report.backup_id.empty()) {
+                own->second.has_dump = facts.has_dump;
+            }
         },
         [ns,
          id = report.series,
@@ -695,8 +700,9 @@ Outcome handle_backup_report(const Request& request, const PathValues&, const Co
     const auto store_report = [ns = std::string(task.alloc.namespace_()),
                                order = task.order,
                                started = WallTime{task.alloc.create_time()},
-                               report](const Context& c) {
-        return store_backup_report(ns, order, started, report, c);
+                               report,
+                               facts](const Context& c) {
+        return store_backup_report(ns, order, started, report, facts, c);
     };
     return record_store_observation(task.alloc.node_id().str(), facts.store, context, store_report);
 }

@@ -4,6 +4,7 @@
 #include "api/backups/backup_schedules.h"
 #include "api/backups/backup_status.h"
 #include "api/backups/cluster_backup.h"
+#include "api/backups/inconsistent_backups.h"
 #include "api/handling/access.h"
 #include "api/handling/body.h"
 #include "api/handling/params.h"
@@ -547,7 +548,14 @@ Outcome restore_volume(const Request& request, const PathValues& path, const Con
     return replaces_volume ? inherit_backup_schedule(volume, context, start) : start(context);
 }
 
+Outcome list_inconsistent_backups(const Request&, const PathValues&, const Context& context) {
+    return json_response(wire::write_json(Value(inconsistent_backups(context))));
+}
+
 constexpr Route kBackupRoutes[] = {
+    {{kGet, "/v1/operator/store/inconsistent", Where::Leader, "operator:read", ""},
+     "List the volumes whose newest backup is inconsistent and has no dump.",
+     list_inconsistent_backups},
     {{kPut, "/v1/volume/backup/{name}/schedule", Where::Leader, "ns:submit-job", "type node_id"},
      "Schedule backups of a volume.",
      schedule_backups},

@@ -76,7 +76,9 @@ struct PermitFacts {
 
 struct ReportFacts {
     StoreObservation store{};
-    NL_FIELDS(ReportFacts, (1, store))
+    /// True if an inconsistent backup has a current dump.sql, or was prepared by a command.
+    bool has_dump{};
+    NL_FIELDS(ReportFacts, (1, store), (2, has_dump))
 };
 
 /// Returns an object with the members of two objects.

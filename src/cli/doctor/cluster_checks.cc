@@ -40,6 +40,7 @@ public:
             check_nodes();
             check_store();
             check_backup_coverage();
+            check_backup_consistency();
             add_conditions();
             const Value network = get({"network"}).value_or(Value());
             for (const Doc problem : Doc(network)["Problems"].list()) {
@@ -204,6 +205,35 @@ private:
         }
         for (const std::string& mount : describe_uncovered_mounts(status)) {
             report_.problems.push_back({"not-backed-up", "No backup covers " + mount});
+        }
+    }
+
+    void check_backup_consistency() {
+        const auto api = context_.api();
+        // Servers of earlier releases lack this route.
+        const auto volumes = api ? (*api)->find_if_allowed({"operator", "store", "inconsistent"})
+                                 : std::unexpected(api.error());
+        if (!volumes) {
+            report_.skipped.push_back(
+                fmt::format("the consistency of backups ({})", volumes.error().message)
+            );
+            return;
+        }
+        for (const Doc volume : Doc(*volumes).list()) {
+            const std::string ns = volume["Namespace"].text();
+            const std::string age = context_.ago(volume["LastConsistentTime"]);
+            report_.problems.push_back(
+                {"inconsistent-backup",
+                 fmt::format(
+                     "The newest backup of the volume \"{}\"{} is inconsistent and has no dump: "
+                     "{}. {}",
+                     volume["Name"].text(),
+                     ns == "default" ? "" : fmt::format(" in namespace \"{}\"", ns),
+                     volume["Reason"].text(),
+                     age.empty() ? "The volume has no consistent backup."
+                                 : fmt::format("Its last consistent backup was made {}.", age)
+                 )}
+            );
         }
     }
 
