@@ -18,7 +18,7 @@ import types
 from datetime import UTC, datetime
 
 from drill.observers import problem_of_error, problems_in
-from harness import BINARY, slowdown
+from harness import BINARY, slowdown, until
 
 # Limits in seconds, on an idle machine.
 REPORTED_WITHIN = 60
@@ -157,8 +157,7 @@ class Judge:
         self.note(f"  exit {process.returncode}" + "".join(f"\n         {line[:250]}" for line in shown))
         self.commands.append({"words": shlex.join(words)[:80], "code": process.returncode, "seconds": time.time() - timer.start})
         assert not is_late, f"`{shlex.join(words)}` did not end"
-        # A restore may begin while its database is still stopping, and with -time it must drop those last rows too.
-        self.accept_announced_loss(output, time.time() if "-time" in words else timer.start)
+        self.accept_announced_loss(output, timer.start, goes_back="-time" in words)
         return subprocess.CompletedProcess(words, process.returncode, output)
 
     def must(self, *words, **options):
@@ -166,11 +165,19 @@ class Judge:
         assert done.returncode == 0, f"`{shlex.join(words)}` failed: {' '.join(done.stdout.split())[-200:]}"
         return done.stdout
 
-    def accept_announced_loss(self, output, began):
+    def shutdown_time(self, site):
+        """Returns when the last task of the site's database job ended."""
+        (allocations,) = until("the database's allocations", lambda: [list(self.terminal().get(f"/v1/job/{site.database}/allocations"))])
+        ends = [state["FinishedAt"] for one in allocations for state in (one["TaskStates"] or {}).values()]
+        return max((datetime.fromisoformat(one).timestamp() for one in ends if one and not one.startswith("0001")), default=0)
+
+    def accept_announced_loss(self, output, began, goes_back):
         for site in self.may_lose_rows:
             for line in re.findall(rf"Restored backup .*\b{site.volume}(?![\w-]).*", output):
                 point = datetime.fromisoformat(max(re.findall(r"\d{4}-\d\d-\d\dT[\d:.]+\d", line))).replace(tzinfo=UTC).timestamp()
-                lost = [order for order, attempt in list(site.client.confirmed.items()) if attempt.ended > point and attempt.began < began]
+                # A restore may begin while its database is still stopping, and with -time it must drop those last rows too.
+                limit = max(began, self.shutdown_time(site)) if goes_back else began
+                lost = [order for order, attempt in list(site.client.confirmed.items()) if attempt.ended > point and attempt.began < limit]
                 self.note(f"the restore announced the loss of up to {len(lost)} rows of {site}")
                 site.client.forget(lost)
 
