@@ -2,6 +2,7 @@
 
 #include "agent/log_forwarding/log_forwarding_worker.h"
 #include "client/environment/task_env.h"
+#include "drivers/usage/disk_level.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
@@ -242,6 +243,21 @@ void LogForwarding::keep(const Uuid& alloc) {
     }
 }
 
+std::int64_t LogForwarding::check_disk() {
+    struct statvfs disk{};
+    if (::statvfs(options_.alloc_root.c_str(), &disk) != 0) {
+        return 0;
+    }
+    drivers::DiskSpace space = drivers::space_of(disk);
+    // Deleting logs frees too few inodes to matter.
+    space.total_inodes = 0;
+    is_disk_full_ = drivers::disk_level(space, options_.min_free_bytes, is_disk_full_) ==
+                    drivers::DiskLevel::Full;
+    const std::uint64_t missing =
+        drivers::missing_bytes(space, options_.min_free_bytes, is_disk_full_);
+    return static_cast<std::int64_t>(std::min<std::uint64_t>(missing, INT64_MAX));
+}
+
 void LogForwarding::tend() {
     std::unique_lock lock(mutex_);
     while (!stopping_) {
@@ -254,6 +270,10 @@ void LogForwarding::tend() {
         const auto all_workers = [&](const auto& is_sent) {
             return std::ranges::all_of(all, [&](const auto& one) { return is_sent(*one); });
         };
+        const std::int64_t missing = check_disk();
+        if (missing > 0 && options_.collect_allocs) {
+            options_.collect_allocs();
+        }
         const std::vector<Uuid> gone = catalog_.prune(
             io::wall_now(),
             {.all =
@@ -265,8 +285,16 @@ void LogForwarding::tend() {
                      return all_workers([&](const LogWorker& one) {
                          return one.is_sent(alloc, stream, file);
                      });
-                 }}
+                 }},
+            missing
         );
+        if (missing > 0 && !gone.empty()) {
+            io::log_warn(
+                "client",
+                "the disk is nearly full, so the retained logs of {} allocations were deleted",
+                gone.size()
+            );
+        }
         for (const Uuid& alloc : gone) {
             for (const auto& worker : all) {
                 worker->forget(alloc);

@@ -37,6 +37,11 @@ public:
         ValueMap logs;
         /// Returns true if the task will write no more logs. May be called on any thread.
         std::function<bool(const Uuid& alloc, const std::string& task)> task_is_dead;
+        /// As in drivers::disk_level().
+        std::optional<std::uint64_t> min_free_bytes{};
+        /// Asks the node to remove finished allocations, whose logs can be deleted only then. It is
+        /// called on the cleanup thread.
+        std::function<void()> collect_allocs{};
     };
 
     /// Sets up log retention and forwarding from `options`. Errors: those of log_settings.
@@ -78,6 +83,8 @@ private:
     void apply(LogSettings settings);
     std::string positions_of(const std::string& receiver) const;
     void tend();
+    /// Returns how many bytes the disk lacks for the node to keep taking work.
+    std::int64_t check_disk();
 
     Options options_;
     drivers::LogCatalog catalog_;
@@ -88,6 +95,8 @@ private:
     Workers workers_;
     bool started_{false};
     bool stopping_{false};
+    /// Only the cleanup thread uses this.
+    bool is_disk_full_{false};
     /// Removes expired logs, and rotated files that have been sent.
     std::thread cleanup_thread_;
 };

@@ -8,6 +8,7 @@
 #include "cli/runs/since.h"
 
 #include <algorithm>
+#include <charconv>
 #include <map>
 #include <set>
 #include <tuple>
@@ -240,6 +241,7 @@ public:
                 error
             ));
         }
+        note_file(partial, frame["File"].text());
         const Bytes data = base64_decode(frame["Data"].text()).value_or("");
         for (std::size_t at = 0, end = 0; at < data.size(); at = end + 1) {
             end = std::min(data.find('\n', at), data.size());
@@ -261,6 +263,14 @@ public:
             }
         }
         print_sorted();
+        if (!with_gaps_.empty()) {
+            warn_once(fmt::format(
+                "Some output of {}{} is missing, because a node keeps only the newest log files. "
+                "Write large output to a file instead.",
+                *with_gaps_.begin(),
+                with_gaps_.size() > 1 ? fmt::format(" and {} more", with_gaps_.size() - 1) : ""
+            ));
+        }
         if (!order_.replaced.empty()) {
             warn_once(fmt::format(
                 "Omitted {0} that -resume replaced. To read one: {1} alloc logs {2}{3}",
@@ -286,7 +296,24 @@ private:
         WallTime time;
         std::string source;
         std::string text;
+        /// The number of the stream's latest log file, or -1 before the first.
+        std::int64_t file{-1};
     };
+
+    /// A stream's files are numbered from 0, and rotation deletes the oldest.
+    void note_file(Line& stream, std::string_view path) {
+        const std::string_view suffix = path.substr(path.rfind('.') + 1);
+        std::int64_t number = 0;
+        if (std::from_chars(suffix.begin(), suffix.end(), number).ec != std::errc()) {
+            return;
+        }
+        const bool starts_later =
+            stream.file < 0 && (context_.flags().given("since") || context_.flags().given("n"));
+        if (number > stream.file + 1 && !starts_later) {
+            with_gaps_.insert(stream.source);
+        }
+        stream.file = number;
+    }
 
     void warn_once(const std::string& message) {
         if (warnings_.insert(message).second) {
@@ -345,6 +372,7 @@ private:
     std::size_t buffered_bytes_ = 0;
     std::set<std::string> warnings_;
     std::set<std::string> without_logs_;
+    std::set<std::string> with_gaps_;
     bool has_output_ = false;
     bool has_error_ = false;
 };

@@ -2,6 +2,7 @@
 
 #include "base/codec.h"
 #include "drivers/files/task_paths.h"
+#include "drivers/logs/log_shares.h"
 #include "drivers/logs/logs_files.h"
 #include "io/files.h"
 #include "io/log.h"
@@ -228,11 +229,10 @@ bool LogCatalog::keep(const Uuid& alloc, WallTime now) {
     return true;
 }
 
-std::vector<Uuid> LogCatalog::unwanted(WallTime now) const {
+std::vector<Uuid> LogCatalog::unwanted(WallTime now, std::int64_t bytes_max) const {
     std::map<std::pair<std::string, std::string>, std::int64_t> runs;
-    std::vector<Uuid> out;
-    std::int64_t bytes = 0;
-    std::size_t count = 0;
+    std::vector<RetainedLog> wanted;
+    std::vector<std::pair<Uuid, bool>> all;
     // Newest first.
     for (auto at = order_.rbegin(); at != order_.rend(); ++at) {
         const protocol::KeptLogs& about = retained_.at(at->second);
@@ -240,28 +240,36 @@ std::vector<Uuid> LogCatalog::unwanted(WallTime now) const {
         const std::int64_t run = ++runs[{about.namespace_, job}];
         const bool by_rule = run <= about.keep_runs.value_or(rules_.keep_runs) ||
                              now - about.ended < about.keep_for.value_or(rules_.keep_for);
-        if (by_rule && bytes + about.bytes <= rules_.keep_bytes && count < kKeptMax) {
-            bytes += about.bytes;
-            ++count;
-        } else {
-            out.push_back(at->second);
+        all.emplace_back(at->second, by_rule);
+        if (by_rule) {
+            wanted.push_back({about.namespace_, about.bytes});
+        }
+    }
+    const std::vector<bool> stays = logs_within_limits(wanted, bytes_max, std::int64_t{kKeptMax});
+    std::vector<Uuid> out;
+    for (std::size_t next = 0; const auto& [id, by_rule] : all) {
+        if (!by_rule || !stays[next++]) {
+            out.push_back(id);
         }
     }
     std::ranges::reverse(out);
     return out;
 }
 
-std::vector<Uuid> LogCatalog::prune(WallTime now, const Sent& sent) {
+std::vector<Uuid> LogCatalog::prune(WallTime now, const Sent& sent, std::int64_t missing_bytes) {
     prune_rotated(sent);
     std::vector<Uuid> candidates;
     {
         const std::lock_guard lock(mutex_);
-        if (now < next_prune_ && retained_bytes_ <= rules_.keep_bytes &&
-            retained_.size() <= kKeptMax) {
+        const bool helps_disk = missing_bytes > 0 && missing_bytes <= retained_bytes_;
+        const std::int64_t bytes_max = std::min(
+            rules_.keep_bytes, helps_disk ? retained_bytes_ - missing_bytes : rules_.keep_bytes
+        );
+        if (now < next_prune_ && retained_bytes_ <= bytes_max && retained_.size() <= kKeptMax) {
             return {};
         }
         next_prune_ = now + std::clamp(rules_.keep_for / 10, kPruneMin, kPruneMax);
-        candidates = unwanted(now);
+        candidates = unwanted(now, bytes_max);
     }
     // Call without the lock, because the callback's owner may be opening a file.
     std::set<Uuid> waiting;

@@ -33,7 +33,7 @@ public:
         /// last `keep_runs` on this node.
         Duration keep_for = hours(24 * 7);
         std::int64_t keep_runs = 10;
-        /// The total size limit for retained logs. The oldest are deleted first.
+        /// The total size limit for retained logs (log_shares.h).
         std::int64_t keep_bytes = std::int64_t{1} << 30;
         /// The size limit for logs that are retained only because they are not yet forwarded. The
         /// oldest are dropped first.
@@ -65,8 +65,9 @@ public:
     /// Moves logs out of a directory that is about to be removed. Returns false if none are
     /// retained.
     bool keep(const Uuid& alloc, WallTime now);
-    /// Deletes logs that no rule retains, and returns their allocation IDs.
-    std::vector<Uuid> prune(WallTime now, const Sent& sent);
+    /// Deletes logs that no rule retains, and returns their allocation IDs. It also frees
+    /// `missing_bytes` of the disk, unless all retained logs together are too small for that.
+    std::vector<Uuid> prune(WallTime now, const Sent& sent, std::int64_t missing_bytes = 0);
     /// Records that an allocation's logs were rotated, so it may have unsent files.
     void note_rotation(const Uuid& alloc);
 
@@ -100,7 +101,7 @@ private:
     std::string live_path(const Uuid& alloc) const { return root_ + "/" + alloc.str(); }
     std::string retained_path(const Uuid& alloc) const { return root_ + "/.logs/" + alloc.str(); }
     /// Returns the allocations whose retained logs have expired under the rules, oldest first.
-    std::vector<Uuid> unwanted(WallTime now) const;
+    std::vector<Uuid> unwanted(WallTime now, std::int64_t bytes_max) const;
     void prune_rotated(const Sent& sent);
 
     std::string root_;

@@ -4,6 +4,7 @@
 #include "agent/node/alloc_fetch.h"
 #include "agent/node/output_access.h"
 #include "agent/node/parts/node_images.h"
+#include "base/size_text.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
@@ -20,6 +21,7 @@ Result<void> NodeStorage::open() {
     });
     drivers::ArtifactOptions artifacts = fetcher_options();
     NL_TRY_VOID(open_outputs());
+    const auto min_free = c.options.find("disk.min_free");
     NL_TRY(
         logs_,
         LogForwarding::open(
@@ -30,7 +32,13 @@ Result<void> NodeStorage::open() {
              .logs = c.logs,
              .task_is_dead = [this](
                                  const Uuid& alloc, const std::string& task
-                             ) { return tasks_->is_dead(alloc, task); }}
+                             ) { return tasks_->is_dead(alloc, task); },
+             .min_free_bytes =
+                 min_free == c.options.end() ? std::nullopt : parse_size(min_free->second),
+             // Unlimited free space keeps the node from also stopping tasks or deleting their
+             // disks.
+             .collect_allocs =
+                 [this] { loop_->feed(client::DiskRoom{.used = 100, .free_bytes = UINT64_MAX}); }}
         )
     );
     fetcher_ = std::make_unique<drivers::ArtifactFetcher>(std::move(artifacts));
