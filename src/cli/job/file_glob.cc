@@ -169,8 +169,8 @@ Result<GlobComponent> parse_glob_component(std::string_view text) {
 
 class GlobWalker {
 public:
-    GlobWalker(std::string directory, std::set<std::string>& found)
-        : directory_(std::move(directory)), found_(&found) {}
+    GlobWalker(std::string directory, std::set<std::string>& found, GlobFilter may_enter)
+        : directory_(std::move(directory)), found_(&found), may_enter_(std::move(may_enter)) {}
 
     /// Adds the paths at or below `path` that match the rest of the pattern.
     // NOLINTNEXTLINE(misc-no-recursion): bounded by the length of a path
@@ -198,17 +198,20 @@ public:
         }
         for (const std::string& name :
              io::list_directory(on_disk(path)).value_or(std::vector<std::string>())) {
-            if (first.is_recursive()) {
-                walk(below(path, name), rest);
+            const std::string entry = below(path, name);
+            if (first.is_recursive() && may_enter(entry)) {
+                walk(entry, rest);
             }
-            if (first.is_recursive() ? rest.size() == 1 : first.matches(name)) {
-                walk(below(path, name), rest.subspan(1));
+            const bool is_match = first.is_recursive() ? rest.size() == 1 : first.matches(name);
+            if (is_match && (rest.size() == 1 || may_enter(entry))) {
+                walk(entry, rest.subspan(1));
             }
         }
         searching_.erase(visit);
     }
 
 private:
+    bool may_enter(const std::string& path) const { return !may_enter_ || may_enter_(path); }
     static std::string below(const std::string& path, std::string_view name) {
         return fmt::format("{}{}{}", path, path.empty() || path == "/" ? "" : "/", name);
     }
@@ -218,6 +221,7 @@ private:
 
     std::string directory_;
     std::set<std::string>* found_;
+    GlobFilter may_enter_;
     std::set<std::pair<std::size_t, std::pair<dev_t, ino_t>>> searching_;
 };
 
@@ -246,7 +250,7 @@ Result<std::vector<std::string>> expand_glob_alternatives(std::string_view patte
 }
 
 Result<std::vector<std::string>> glob_paths(
-    const std::string& directory, std::string_view pattern
+    const std::string& directory, std::string_view pattern, const GlobFilter& may_enter
 ) {
     NL_TRY(const auto alternatives, expand_glob_alternatives(strings::clean_path(pattern)));
     std::set<std::string> found;
@@ -260,7 +264,8 @@ Result<std::vector<std::string>> glob_paths(
             }
         }
         if (!components.empty()) {
-            GlobWalker(directory, found).walk(alternative.starts_with('/') ? "/" : "", components);
+            GlobWalker(directory, found, may_enter)
+                .walk(alternative.starts_with('/') ? "/" : "", components);
         }
     }
     if (found.size() > kGlobMatchesMax) {

@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,9 +15,14 @@ namespace nl::cli {
 /// Returns one pattern for each combination of alternatives. Errors: InvalidArgument, TooLarge.
 Result<std::vector<std::string>> expand_glob_alternatives(std::string_view pattern);
 
+using GlobFilter = std::function<bool(const std::string& path)>;
+
 /// Returns the sorted paths of the files and directories that match. A relative pattern is matched
 /// in `directory`, and its results are relative to it. Symlinks are followed, and directories that
-/// cannot be read are skipped. Errors: InvalidArgument for a malformed pattern, TooLarge.
-Result<std::vector<std::string>> glob_paths(const std::string& directory, std::string_view pattern);
+/// cannot be read are skipped. So is a directory that a wildcard has matched, if `may_enter` is set
+/// and returns false for its path. Errors: InvalidArgument for a malformed pattern, TooLarge.
+Result<std::vector<std::string>> glob_paths(
+    const std::string& directory, std::string_view pattern, const GlobFilter& may_enter = {}
+);
 
 }  // namespace nl::cli

@@ -42,8 +42,52 @@ Result<std::vector<std::string>> read_collect_patterns(const Context& context) {
     return out;
 }
 
+/// A command with -here changes the files themselves, so wildcards leave those of tools alone.
+Result<std::vector<std::string>> glob_own_files(
+    const Context& context, const std::string& directory, const std::string& pattern
+) {
+    std::set<std::string> hidden;
+    std::set<std::string> virtualenvs;
+    const auto may_enter = [&](const std::string& path) {
+        const std::filesystem::path entry = std::filesystem::path(directory) / path;
+        const bool is_hidden = entry.filename().native().starts_with('.');
+        if (entry.filename() == ".git" || entry.filename() == kEditedResultsDirectory) {
+            return false;
+        }
+        if (io::exists(entry / "pyvenv.cfg")) {
+            // A shell's wildcards skip a hidden one too.
+            if (!is_hidden) {
+                virtualenvs.insert(path);
+            }
+            return false;
+        }
+        if (is_hidden) {
+            hidden.insert(path);
+        }
+        return true;
+    };
+    NL_TRY(auto paths, glob_paths(directory, pattern, may_enter));
+    if (!virtualenvs.empty()) {
+        context.ui().warn(fmt::format(
+            "Wildcards do not enter a virtualenv, such as {}. To include it, name it in a pattern.",
+            one_line(*virtualenvs.begin(), kSubmittedPathWidth)
+        ));
+    }
+    for (const std::string& folder : hidden) {
+        if (const auto first = std::ranges::lower_bound(paths, folder + "/");
+            first != paths.end() && first->starts_with(folder + "/")) {
+            context.ui().warn(fmt::format(
+                "The pattern also matches files in hidden directories, such as {}.",
+                one_line(*first, kSubmittedPathWidth)
+            ));
+            break;
+        }
+    }
+    return paths;
+}
+
 Result<std::vector<std::string>> match_input_pattern(
-    const std::string& directory, const std::string& pattern
+    const Context& context, const std::string& directory, const std::string& pattern
 ) {
     namespace fs = std::filesystem;
     std::error_code error;
@@ -52,7 +96,13 @@ Result<std::vector<std::string>> match_input_pattern(
         fs::exists(fs::path(directory) / pattern, error)) {
         return std::vector{strings::clean_path(pattern)};
     }
-    NL_TRY_OR(auto paths, glob_paths(directory, pattern), "-each \"{}\"", pattern);
+    NL_TRY_OR(
+        auto paths,
+        context.on("here") ? glob_own_files(context, directory, pattern)
+                           : glob_paths(directory, pattern),
+        "-each \"{}\"",
+        pattern
+    );
     if (!pattern.contains(kEditedResultsDirectory)) {
         std::erase_if(paths, [](const std::string& path) {
             return std::ranges::count(strings::split(path, "/"), kEditedResultsDirectory) > 0;
@@ -89,7 +139,7 @@ Result<std::vector<std::string>> match_inputs(
                 "'**/*.csv'."
             );
         }
-        NL_TRY(auto paths, match_input_pattern(directory, pattern));
+        NL_TRY(auto paths, match_input_pattern(context, directory, pattern));
         for (std::string& path : paths) {
             if (!strings::is_utf8(path)) {
                 return failure(
