@@ -3,6 +3,7 @@
 #include "api/handling/access.h"
 #include "model/job/job.h"
 #include "model/job/job_records.h"
+#include "model/runs/submitter.h"
 
 #include <array>
 #include <map>
@@ -38,8 +39,11 @@ void add_visible(ShownMetrics& to, const Metrics& measured, const Context& conte
             // The route is open to all: names are for who may list the jobs.
             const StringMap& all = labels.map();
             const auto ns = all.find("namespace");
-            is_visible = !all.contains("job") || ns == all.end() ||
-                         may_see(context, {policy::ObjectKind::ListedJob, ns->second});
+            // Any label of a member's namespace may name that member's work.
+            const bool names_job =
+                ns != all.end() && (all.contains("job") || model::is_member_namespace(ns->second));
+            is_visible =
+                !names_job || may_see(context, {policy::ObjectKind::ListedJob, ns->second});
         }
         return is_visible;
     });

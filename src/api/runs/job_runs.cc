@@ -496,7 +496,9 @@ Result<Look> find_items(
     } else {
         std::optional<state::VersionOfJob> newest;
         for (const model::ItemRecord& record : state::item_records(c.state.tables(), ns, id)) {
-            newest = state::version_of_job(*record.group);
+            if (may_see_records(c, ns, record.group->job_create_index)) {
+                newest = state::version_of_job(*record.group);
+            }
         }
         if (!newest) {
             return missing(c, TableId::Jobs, "job not found");

@@ -7,6 +7,7 @@
 #include "api/handling/writing.h"
 #include "api/jobs/job_handlers.h"
 #include "api/routes.h"
+#include "api/runs/recorded_runs.h"
 #include "api/runs/run_info.h"
 #include "api/status.h"
 #include "jobspec/step_graph.h"
@@ -35,7 +36,8 @@ FoundRun find_run(
     FoundRun out{.job = c.state.job(ns, id)};
     for (const model::Run& run : c.state.runs_of_job(ns, id)) {
         const bool wanted = version < 0 || run.job_version == static_cast<std::uint64_t>(version);
-        if (wanted && (out.run == nullptr || out.run->create_index < run.create_index)) {
+        if (wanted && may_see_records(c, ns, run.job_create_index) &&
+            (out.run == nullptr || out.run->create_index < run.create_index)) {
             out.run = &run;
         }
     }

@@ -1,5 +1,6 @@
 #include "api/runs/recorded_runs.h"
 
+#include "api/handling/access.h"
 #include "server/runs/job_items.h"
 
 #include <algorithm>
@@ -32,7 +33,8 @@ std::vector<const model::ItemRecord*> recorded_versions(
     const model::ItemGroup* last = nullptr;
     for (const model::ItemRecord& record : state::item_records(context.state)) {
         const model::ItemGroup& group = *record.group;
-        if ((last == nullptr || key_of(*last) != key_of(group)) && is_wanted(group)) {
+        if ((last == nullptr || key_of(*last) != key_of(group)) && is_wanted(group) &&
+            may_see_records(context, group.namespace_, group.job_create_index)) {
             out.push_back(&record);
         }
         last = &group;
@@ -77,6 +79,14 @@ model::JobRun recorded_run(const Context& context, const model::ItemGroup& group
     }
     add_recorded_usage(context, version, run);
     return run;
+}
+
+bool may_see_records(const Context& context, std::string_view ns, Index job_create_index) {
+    if (!caller_of(context).member) {
+        return true;
+    }
+    const model::Namespace* own = context.state.namespace_(ns);
+    return own != nullptr && own->create_index < job_create_index;
 }
 
 }  // namespace nl::api

@@ -25,4 +25,8 @@ std::vector<const model::ItemRecord*> recorded_versions(
 /// Describes the version to which the group belongs from its records alone.
 model::JobRun recorded_run(const Context& context, const model::ItemGroup& group);
 
+/// Returns false if the caller is a member, and the job was created before the member's namespace.
+/// Its records then belong to an earlier account with the same name.
+bool may_see_records(const Context& context, std::string_view ns, Index job_create_index);
+
 }  // namespace nl::api

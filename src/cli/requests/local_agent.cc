@@ -2,6 +2,7 @@
 
 #include "agent/config/features/managed_settings.h"
 #include "drivers/submitter/team.h"
+#include "install/first_config.h"
 #include "model/runs/submitter.h"
 
 #include <unistd.h>
@@ -15,6 +16,15 @@ std::string first_line_of(const std::string& text) {
 
 agent::ClusterFiles installed_files(const Environment& env) {
     return {env.variable(install::kRootVariable).value_or("") + install::kInstalledClusterFiles};
+}
+
+/// Returns a space and the group's quoted name if `install -users` has set the team up, or "".
+std::string quoted_team_group(const Environment& env) {
+    constexpr std::string_view kKey = "group =";
+    const std::string root = env.variable(install::kRootVariable).value_or("");
+    const std::string config = env.read_file(root + install::kTeamConfig).value_or("");
+    const std::size_t at = config.find(kKey);
+    return at == std::string::npos ? "" : first_line_of(config.substr(at + kKey.size()));
 }
 
 }  // namespace
@@ -72,6 +82,14 @@ std::string local_token_hint(const Environment& env, const Connection& used) {
     if (!used.api.token.empty() || used.http.ca_cert != files.authority() ||
         env.read_file(files.token())) {
         return "";
+    }
+    // The group nomad-lite can act as every member, so a team's machine does not advertise it.
+    if (env.file_exists(files.directory + model::kMemberSocket)) {
+        return fmt::format(
+            "To run jobs as yourself, you must be in the team's group{}. If you were just added, "
+            "log in again. Administrators use sudo.",
+            quoted_team_group(env)
+        );
     }
     return env.file_exists(files.token()) ? fmt::format(
                                                 "You do not have permission to read {}: use sudo, "
