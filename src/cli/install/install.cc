@@ -13,6 +13,7 @@
 #include "cli/install/team_setup.h"
 #include "install/accept_invitation.h"
 #include "install/first_config.h"
+#include "install/logind.h"
 #include "install/previous_program.h"
 #include "install/program_files.h"
 #include "install/purge.h"
@@ -213,6 +214,7 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
     const bool is_upgrade = install::is_other_program_installed(machine);
     NL_TRY(const bool is_new, configure_agent(context, machine, *found, service.may_have_flags()));
     NL_TRY(const bool other_team, configure_team(context, machine));
+    NL_TRY_VOID(install::keep_ipc_after_logout(machine, machine.has(install::kTeamConfig)));
     NL_TRY(const install::FoundConfig now, install::find_config(machine));
     const agent::Config& config = now.merged;
     const AgentRestart restart(context, machine, service, config);
@@ -348,6 +350,7 @@ Result<void> uninstall_from(const Context& context, const install::Machine& mach
         NL_TRY_VOID(install::purge(machine, config));
     }
     NL_TRY_VOID(service.uninstall());
+    NL_TRY_VOID(install::keep_ipc_after_logout(machine, false));
     NL_TRY_VOID(install::uninstall_program(machine));
     // A killed agent leaves its address file behind, and commands would keep trying to connect to
     // it.
