@@ -13,6 +13,9 @@
 namespace nl::cli {
 namespace {
 
+/// As in Slurm. It is also the most that a node allows by default.
+constexpr Duration kItemGracePeriod = seconds(30);
+
 bool mentions_input(const std::string& word) {
     return std::ranges::any_of(model::kPlaceholders, [&](const model::Placeholder& one) {
         return word.contains(one.mark) || word.contains(one.variable);
@@ -77,6 +80,7 @@ Value here_task(const Context& context, const SubmittedFiles& files, const std::
         {"Name", "run"},
         {"Driver", model::kUserDriver},
         {"KillSignal", "SIGTERM"},
+        {"KillTimeout", kItemGracePeriod.ns},
         {"Config", std::move(config)}
     };
 }

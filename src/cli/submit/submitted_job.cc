@@ -6,6 +6,7 @@
 #include "cli/follow/failure.h"
 #include "cli/follow/log_relay.h"
 #include "cli/output/one_line.h"
+#include "cli/output/tables.h"
 #include "cli/requests/connection.h"
 #include "cli/submit/item_watcher.h"
 #include "cli/submit/progress_bar.h"
@@ -188,6 +189,7 @@ private:
             items["Total"].integer(),
             next_.on_job("logs")
         ));
+        print_killed_leftovers(items["Items"].list());
         if (succeeded == items["Total"].integer()) {
             return has_results ? 0 : 1;
         }
@@ -205,6 +207,27 @@ private:
             );
         }
         return items["Status"].text() == "stopped" ? kSubmitExitStopped : 1;
+    }
+
+    void print_killed_leftovers(const Value::List& items) {
+        std::vector<Row> rows{{"Input", "Killed"}};
+        std::int64_t count = 0;
+        for (const Doc item : items) {
+            if (!item["Killed"].text().empty() && ++count <= std::int64_t{kFailuresExplainedMax}) {
+                rows.push_back(
+                    {one_line(item["Input"].text(), kFailureTextWidth), item["Killed"].text()}
+                );
+            }
+        }
+        if (count > 0) {
+            note(fmt::format(
+                "\nIn {}, background processes outlived the command and were killed, so their "
+                "output "
+                "may be cut off. To let them finish, end the command with `wait`.\n\n{}\n",
+                plural(count, "item"),
+                table(rows)
+            ));
+        }
     }
 
     void print_failed_items(const Value::List& items) {

@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/strings.h"
 #include "expr/capture_adapter.h"
+#include "model/runs/submitter_notes.h"
 
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -85,6 +86,7 @@ std::string captured_environment(
     for (const auto& [name, value] : added) {
         variables[name] = value;
     }
+    variables[std::string(model::kSubmitterGroupVariable)] = std::to_string(::getegid());
     std::string entries;
     for (const auto& [name, value] : variables) {
         entries.append(name).append("=").append(value).push_back('\0');

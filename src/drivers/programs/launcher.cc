@@ -1,6 +1,7 @@
 #include "drivers/programs/launcher.h"
 
 #include "drivers/programs/device_filter.h"
+#include "drivers/programs/process_family.h"
 #include "io/directory_identity.h"
 
 #include <fcntl.h>
@@ -14,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
@@ -28,12 +30,6 @@ namespace {
 constexpr int kExitNotStarted = 125;
 constexpr int kExitNotExecutable = 126;
 constexpr int kExitNotFound = 127;
-constexpr timespec kOomPollInterval{1, 0};
-/// A writer such as that of `tee >(gzip > file)` ends only after its shell.
-constexpr int kLingerSecondsMax = 5;
-/// After these rounds, the supervisor kills what is left in the cgroup.
-constexpr int kKillRoundsMax = 200;
-constexpr timespec kKillRoundTimeout{0, 10'000'000};
 
 const char* setting(const char* name) {
     const char* value = std::getenv(name);
@@ -98,8 +94,12 @@ void become_submitter() {
         return;
     }
     const auto numbers = parse_numbers(setting(kGroups));
-    const std::vector<gid_t> groups(numbers.begin(), numbers.end());
+    std::vector<gid_t> groups(numbers.begin(), numbers.end());
     require(!groups.empty(), "read", kGroups);
+    const auto current = parse_numbers(setting(kCurrentGroup));
+    if (const auto own = std::ranges::find_first_of(groups, current); own != groups.end()) {
+        std::iter_swap(groups.begin(), own);
+    }
     // Opening /dev/stdout checks the permissions of the pipe, which only this task has.
     for (int fd = 0; fd <= STDERR_FILENO; ++fd) {
         struct stat file{};
@@ -147,65 +147,19 @@ void enter_directory() {
     }
 }
 
-/// Returns when no descendant is left, after kLingerSecondsMax, or when the task gets a signal.
-void await_descendants(const sigset_t& signals) {
-    alarm(kLingerSecondsMax);
-    for (int number = SIGCHLD; number == SIGCHLD; number = sigwaitinfo(&signals, nullptr)) {
-        pid_t ended = 0;
-        while ((ended = waitpid(-1, nullptr, WNOHANG)) > 0) {
-        }
-        if (ended < 0) {
-            return;
-        }
-    }
+void report_killed(const std::string& names, bool has_succeeded) {
     dprintf(
         STDERR_FILENO,
-        "node %s kills the processes that outlived the command; to let them finish, end it with "
+        "node %s kills the processes that outlived the command: %s; to let them finish, end it "
+        "with "
         "`wait`\n",
-        setting(kNodeName)
+        setting(kNodeName),
+        names.c_str()
     );
-}
-
-/// Daemons become this process's children, so they are found even without a cgroup.
-void kill_descendants(const sigset_t& signals) {
-    for (int round = 0; round < kKillRoundsMax; ++round) {
-        pid_t ended = 0;
-        while ((ended = waitpid(-1, nullptr, WNOHANG)) > 0) {
-        }
-        const int fd = ended < 0 ? -1 : open("/proc/thread-self/children", O_RDONLY | O_CLOEXEC);
-        if (fd < 0) {
-            return;
-        }
-        std::string list(BUFSIZ, '\0');
-        const bool was_read = read(fd, list.data(), list.size()) > 0;
+    const int flags = O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC;
+    if (const int fd = has_succeeded ? open(setting(kKilledMark), flags, S_IRUSR) : -1; fd >= 0) {
+        dprintf(fd, "%s", names.c_str());
         close(fd);
-        // The last number may be cut short.
-        list.resize(was_read ? list.rfind(' ') + 1 : 0);
-        for (const std::uint64_t child : parse_numbers(list.c_str())) {
-            kill(static_cast<pid_t>(child), SIGKILL);
-        }
-        sigtimedwait(&signals, nullptr, &kKillRoundTimeout);
-    }
-}
-
-/// Passes signals on to the command's process group. Returns its wait status.
-int supervise(pid_t command, const sigset_t& signals, long (*count_oom_kills)(const char*)) {
-    while (true) {
-        const int number = sigtimedwait(&signals, nullptr, &kOomPollInterval);
-        if (number > 0 && number != SIGCHLD) {
-            kill(getpgid(command) == command ? -command : command, number);
-        }
-        int status = 0;
-        pid_t ended = 0;
-        while ((ended = waitpid(-1, &status, WNOHANG)) > 0 && ended != command) {
-        }
-        if (count_oom_kills(setting(kOomEvents)) > 0) {
-            mknod(setting(kOomMark), S_IFREG | S_IRUSR, 0);
-            return W_EXITCODE(0, SIGKILL);
-        }
-        if (ended == command) {
-            return status;
-        }
     }
 }
 
@@ -241,12 +195,17 @@ int launch(char** command, long (*count_oom_kills)(const char* path)) {
         sigprocmask(SIG_UNBLOCK, &all, nullptr);
         enter(command);
     }
-    const int status = supervise(child, all, count_oom_kills);
-    if (status == 0) {
-        await_descendants(all);
+    const auto is_out_of_memory = [&] { return count_oom_kills(setting(kOomEvents)) > 0; };
+    const std::chrono::milliseconds grace_period{std::strtoll(setting(kGracePeriod), nullptr, 10)};
+    const FamilyEnd end = supervise_family(child, grace_period, is_out_of_memory);
+    if (end.is_out_of_memory) {
+        mknod(setting(kOomMark), S_IFREG | S_IRUSR, 0);
+        return W_EXITCODE(0, SIGKILL);
     }
-    kill_descendants(all);
-    return status;
+    if (!end.killed.empty()) {
+        report_killed(end.killed, end.status == 0);
+    }
+    return end.status;
 }
 
 }  // namespace nl::launcher

@@ -16,12 +16,19 @@ inline constexpr const char* kUid = "NL_UID";
 /// Set only for a team's member. The groups are separated by spaces, with the primary one first.
 inline constexpr const char* kMemberName = "NL_MEMBER";
 inline constexpr const char* kGroups = "NL_GROUPS";
+/// The group that the submitter has switched to. It becomes the primary one if it is in kGroups.
+inline constexpr const char* kCurrentGroup = "NL_CURRENT_GROUP";
 inline constexpr const char* kDirectory = "NL_DIRECTORY";
 /// Set on other nodes than the submitter's: the directory's io::DirectoryIdentity there.
 inline constexpr const char* kDirectoryIdentity = "NL_DIRECTORY_IDENTITY";
 inline constexpr const char* kUmask = "NL_UMASK";
 /// The soft and the hard limit of each resource in turn, separated by spaces.
 inline constexpr const char* kRlimits = "NL_RLIMITS";
+/// How long all processes get to end after a stop signal, in milliseconds.
+inline constexpr const char* kGracePeriod = "NL_GRACE_PERIOD";
+/// The file to create, with their names, if processes that outlived a successful command are
+/// killed.
+inline constexpr const char* kKilledMark = "NL_KILLED_MARK";
 inline constexpr const char* kCores = "NL_CORES";
 
 /// Repeated, as FILE=VALUE. The command does not run unless every write succeeds.

@@ -11,6 +11,7 @@
 #include <sys/sysmacros.h>
 
 #include <algorithm>
+#include <numeric>
 
 namespace nl::drivers {
 namespace {
@@ -105,6 +106,33 @@ void SubmitterLimits::apply(const client::TaskSpec& task, supervisor::SpawnSpec&
     if (limits_devices_) {
         limit_gpus(task, launcher);
     }
+}
+
+StringMap SubmitterLimits::variables(const client::TaskSpec& task) const {
+    StringMap out = task.env;
+    const auto listed = task.env.find("NVIDIA_VISIBLE_DEVICES");
+    const std::string cards = listed == task.env.end() ? "" : listed->second;
+    // CUDA counts only the cards that a process can open, and many programs expect numbers.
+    std::vector<std::size_t> numbers;
+    std::vector<std::string> own =
+        limits_devices_ ? nvidia_gpu_files() : std::vector<std::string>();
+    if (!own.empty()) {
+        for (const std::string& hidden : unassigned_gpu_files(task)) {
+            std::erase(own, hidden);
+        }
+    }
+    const auto is_partition = [](const std::string& file) { return file.contains("nvidia-cap"); };
+    if (!cards.contains("MIG-") && std::ranges::none_of(own, is_partition)) {
+        numbers.resize(own.size());
+        std::iota(numbers.begin(), numbers.end(), 0);
+    }
+    if (!numbers.empty()) {
+        out[kCudaVariable] = fmt::format("{}", fmt::join(numbers, ","));
+    } else if (!cards.empty() || task.devices.empty()) {
+        // PyTorch obeys this variable for AMD's cards too, so it stays unset for a declared one.
+        out.try_emplace(kCudaVariable, cards);
+    }
+    return out;
 }
 
 void SubmitterLimits::join(const client::TaskId& id, supervisor::SpawnSpec& process) const {

@@ -8,6 +8,9 @@
 
 namespace nl::drivers {
 
+/// The submitter's own value of this variable would describe the cards of a login session.
+inline constexpr const char* kCudaVariable = "CUDA_VISIBLE_DEVICES";
+
 class SubmitterLimits {
 public:
     /// `devices` is the block of `plugin "devices"`.
@@ -17,6 +20,8 @@ public:
     std::string unenforced() const;
     /// Adds the task's further cgroups, and the settings with which the launcher limits them.
     void apply(const client::TaskSpec& task, supervisor::SpawnSpec& launcher) const;
+    /// Returns the task's variables, with a kCudaVariable that fits the cards that it can open.
+    StringMap variables(const client::TaskSpec& task) const;
     /// Adds those cgroups of a running task.
     void join(const client::TaskId& id, supervisor::SpawnSpec& process) const;
 

@@ -13,6 +13,7 @@
 #include "io/directory_identity.h"
 #include "io/files.h"
 #include "model/runs/submitter.h"
+#include "model/runs/submitter_notes.h"
 
 #include <mntent.h>
 #include <unistd.h>
@@ -76,13 +77,14 @@ std::string network_mount_points() {
 }
 
 Result<void> add_submitter_variables(
-    const std::string& encoded, StringMap of_task, supervisor::SpawnSpec& spec
+    const std::string& encoded, const StringMap& of_task, supervisor::SpawnSpec& spec
 ) {
-    const auto cards = of_task.find("NVIDIA_VISIBLE_DEVICES");
-    of_task.try_emplace("CUDA_VISIBLE_DEVICES", cards == of_task.end() ? "" : cards->second);
     NL_TRY(const Bytes entries, base64_decode(encoded));
     for (const std::string_view entry : strings::split(entries, {"\0", 1})) {
-        if (!entry.empty() && !of_task.contains(std::string(entry.substr(0, entry.find('='))))) {
+        const std::string name(entry.substr(0, entry.find('=')));
+        if (name == model::kSubmitterGroupVariable) {
+            add_launcher_setting(spec, launcher::kCurrentGroup, entry.substr(entry.find('=') + 1));
+        } else if (!entry.empty() && !of_task.contains(name) && name != kCudaVariable) {
             spec.env.push_back(fmt::format("{}{}", launcher::kUserVariable, entry));
         }
     }
@@ -104,6 +106,12 @@ public:
         tasks().add_exit_note([this](const client::TaskId& id, client::ExitResult& result) {
             result.oom_killed =
                 result.oom_killed || (result.signal == SIGKILL && io::exists(oom_mark(id)));
+            const auto killed = io::read_file(killed_mark(id));
+            if (killed && io::remove_file(killed_mark(id))) {
+                const std::string text =
+                    fmt::format("{}{}", model::kKilledLeftoversMessage, *killed);
+                tasks().sink()({{}, id, client::DriverMessage{text}});
+            }
         });
     }
 
@@ -147,6 +155,10 @@ private:
         return fmt::format("{}/{}/.out-of-memory.{}", alloc_dir_, id.alloc, id.attempt);
     }
 
+    std::string killed_mark(const client::TaskId& id) const {
+        return fmt::format("{}/{}/.killed.{}", alloc_dir_, id.alloc, id.attempt);
+    }
+
     Result<supervisor::SpawnSpec> launcher_of(const client::TaskSpec& task) {
         NL_TRY(UserTaskConfig config, read_config<UserTaskConfig>("driver user", task.config));
         supervisor::SpawnSpec spec;
@@ -158,12 +170,16 @@ private:
         add_launcher_setting(spec, launcher::kUmask, config.umask);
         add_launcher_setting(spec, launcher::kRlimits, config.rlimits);
         add_launcher_setting(spec, launcher::kOomMark, oom_mark(task.id));
+        add_launcher_setting(spec, launcher::kKilledMark, killed_mark(task.id));
+        add_launcher_setting(
+            spec, launcher::kGracePeriod, std::to_string(task.kill_timeout.ns / milliseconds(1).ns)
+        );
         if (config.origin != task.node_id) {
             add_launcher_setting(spec, launcher::kDirectoryIdentity, config.directory_identity);
         }
         limits_.apply(task, spec);
         set_log_files(task, spec);
-        NL_TRY_VOID(add_submitter_variables(config.environment, task.env, spec));
+        NL_TRY_VOID(add_submitter_variables(config.environment, limits_.variables(task), spec));
         config.args.insert(config.args.begin(), config.shell.begin(), config.shell.end());
         NL_TRY_VOID(authorize_launch("launch", config.args, spec));
         return spec;

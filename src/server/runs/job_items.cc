@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitter.h"
+#include "model/runs/submitter_notes.h"
 #include "sched/reconcile/reschedule.h"
 #include "state/queries/job_allocs.h"
 
@@ -259,6 +261,22 @@ std::optional<ItemOutcome> current_outcome(
     return item.record->outcome;
 }
 
+std::string killed_leftovers(const state::Snapshot& snapshot, const Uuid& alloc_id) {
+    const auto alloc = snapshot.alloc(alloc_id);
+    if (!alloc || alloc->group().tasks.empty() ||
+        alloc->group().tasks.front().driver != model::kUserDriver) {
+        return "";
+    }
+    for (const auto& [name, task] : alloc->task_states()) {
+        for (const model::TaskEvent& event : task.events) {
+            if (event.driver_message.starts_with(model::kKilledLeftoversMessage)) {
+                return event.driver_message.substr(model::kKilledLeftoversMessage.size());
+            }
+        }
+    }
+    return "";
+}
+
 }  // namespace
 
 JobItems job_items(
@@ -280,6 +298,7 @@ JobItems job_items(
                 item->group = group.name;
                 item->index = index;
                 item->input = state::input_text(state::inputs_of(group, step), index);
+                item->killed = killed_leftovers(snapshot, item->alloc_id);
                 item->memory_mb = item->memory_mb > 0 ? item->memory_mb : memory_mb;
             }
         }

@@ -34,6 +34,9 @@ struct JobItem {
     std::int64_t peak_memory_bytes{};
     /// The memory that the attempt requested.
     std::int64_t memory_mb{};
+    /// Names the background processes that were killed after a success, whose output may be cut
+    /// off.
+    std::string killed{};
 
     NL_FIELDS(
         JobItem,
@@ -50,7 +53,8 @@ struct JobItem {
         (11, end_time),
         (12, cpu_time),
         (13, peak_memory_bytes),
-        (14, memory_mb)
+        (14, memory_mb),
+        (15, killed)
     )
 };
 

@@ -11,6 +11,7 @@ from batch_queue.test_job_submit import ODD_NAMES, advised, start, submit, write
 from batch_queue.test_submit_differential import FILTERS, SEEDS, results_in
 from harness import BINARY, DEADLINE, Cluster, until
 from manual.test_manual_batch import shell
+from observability.test_notifications import Webhook, webhook
 from team import own_cgroups
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("parallel"), reason="needs root and GNU parallel")
@@ -133,8 +134,9 @@ def test_it_needs_raw_exec():
 
 
 def test_an_item_on_an_unreachable_node_is_not_replaced(tmp_path):
-    with own_cgroups() as name, Cluster() as cluster:
-        (server,) = cluster.start_servers(1, lambda _: 'min_heartbeat_ttl = "3s"\nheartbeat_grace = "3s"')
+    with own_cgroups() as name, Webhook().listen() as hook, Cluster() as cluster:
+        alarm = webhook(hook.port, '  kinds = ["node-down"]\n')
+        (server,) = cluster.start_servers(1, lambda _: 'min_heartbeat_ttl = "3s"\nheartbeat_grace = "3s"', alarm)
         cluster.start_clients(2, client=f'cgroup_parent = "{name}.slice"\n')
         api = server.api()
         api.wait("two nodes", "/v1/nodes", lambda nodes: sum(node["Status"] == "ready" for node in nodes) == 2)
@@ -143,6 +145,7 @@ def test_an_item_on_an_unreachable_node_is_not_replaced(tmp_path):
         (node,) = (client for client in cluster.clients if client.name == alloc["NodeName"])
         node.kill()
         assert any(f"node {node.name}" in line for line in waiting.stderr)
+        until("the alarm", lambda: hook.about(kind="node-down"))
         (tmp_path / "go").touch()
         node.start()
         said = waiting.communicate(timeout=2 * DEADLINE)

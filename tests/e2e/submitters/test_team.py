@@ -4,7 +4,7 @@ import json
 import os
 
 import pytest
-from harness import until
+from harness import BINARY, until
 from team import SOCKET, UIDS, needs_machines, team_machines
 
 pytestmark = needs_machines
@@ -51,10 +51,13 @@ def test_limits_are_enforced(lab):
     lab.here("one", "-time 1s 'sleep 1000'", code=124)
     opens = "-env CUDA_VISIBLE_DEVICES=0,1 'for gpu in full random; do head -c 1 /dev/$gpu; done | wc -c'"
     assert [lab.here("one", f"{flag} {opens}").stdout for flag in ("", "-gpus 1", "-gpus 2")] == ["0\n", "1\n", "2\n"]
+    # PyTorch would find no declared card if the variable were empty.
+    variable = "'echo ${CUDA_VISIBLE_DEVICES-unset}'"
+    assert [lab.here("one", f"{flag} {variable}").stdout for flag in ("", "-gpus 1")] == ["\n", "unset\n"]
 
 
 def test_an_administrator_stops_a_job_with_its_daemons(lab):
-    job = lab.detach("one", """'trap "" TERM; setsid -f sleep 1001; sleep 1002'""")
+    job = lab.detach("one", "'setsid -f sleep 1001; sleep 1002'")
     until("the daemon", lambda: " sleep 1001\n" in lab.processes_of("one"))
     lab.cli("job", "stop", "-namespace", "user.one", job)
     until("the processes to end", lambda: not lab.processes_of("one"))
@@ -127,3 +130,60 @@ def test_a_quota_keeps_the_owner_of_a_namespace(lab):
     lab.cli("namespace", "apply", "-quota", "small", "user.two")
     lab.here("two", "-memory 64M true")
     assert "quota" in lab.here("two", "-memory 200M true", code=2).stderr
+
+
+def test_a_job_keeps_the_current_group_only_if_the_account_has_it(lab):
+    lab.run("groupadd", "foreign")
+    assert lab.sh("one", "sg lab -c 'nomad-lite job submit -here -wait id -gn'").stdout == "lab\n"
+    foreign = ["setpriv", "--reuid", "one", "--regid", "foreign", "--groups", "lab", "env", "-C", "/"]
+    assert lab.run(*foreign, "nomad-lite", "job", "submit", "-here", "-wait", "id -gn").splitlines()[-1] == "one"
+
+
+def test_metrics_and_hints_reveal_nothing_to_others(lab):
+    job = lab.detach("one", "'exit 1'")
+
+    def metrics(*words):
+        return lab.run(*words, "/v1/metrics?format=prometheus")
+
+    until("the job's problem", lambda: f'name="{job}"' in metrics("nomad-lite", "operator", "api"))
+    anonymous = lab.run("curl", "-sk", "--noproxy", "*", "https://127.0.0.1:4646/v1/metrics?format=prometheus")
+    assert "verdict_problems" in anonymous and "user.one" not in anonymous
+    said = lab.sh("other", "nomad-lite queue jobs", code=1).stderr
+    assert 'group "lab"' in said and "group nomad-lite" not in said
+
+
+def test_a_new_account_with_an_old_name_sees_no_old_records(lab):
+    lab.run("useradd", "-l", "-m", "-b", "/var/lib/home", "-u", "4720", "-G", "lab", "leaver")
+    job = lab.detach("leaver", "-each-line - true", before="echo confidential |")
+    lab.sh("leaver", f"nomad-lite job submit -attach {job} && nomad-lite job stop -purge {job}")
+    paths = [f"/v1/job/{job}/items?", f"/v1/job/{job}/run?", "/v1/runs?history=true&"]
+
+    def readable():
+        answers = [lab.call("leaver", "GET", f"{path}namespace=user.leaver") for path in paths]
+        return [status == 200 and job in text for status, text in answers]
+
+    assert readable() == [True] * len(paths)
+    lab.cli("namespace", "delete", "user.leaver")
+    lab.run("usermod", "-u", "4721", "leaver")
+    lab.here("leaver", "true")
+    assert not any(readable())
+
+
+def test_a_logout_keeps_semaphores_while_there_is_a_team():
+    with team_machines(install=False) as (machine,):
+        drop_in = machine.root / "etc/systemd/logind.conf.d/nomad-lite.conf"
+        assert "RemoveIPC=no" in machine.run(BINARY, "install", "-users", "lab") and "RemoveIPC=no" in drop_in.read_text()
+        machine.run(BINARY, "uninstall")
+        assert not drop_in.exists()
+
+
+def test_cuda_numbers_the_cards_that_a_job_can_open():
+    with team_machines(install=False) as (machine,):
+        machine.run("sh", "-ec", """mkdir /run/dev; cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /run/dev; cd /run/dev; mkdir shm pts
+            mknod nvidiactl c 60 9; for n in 0 1 2; do mknod nvidia$n c 60 $n; done; ln -s /proc/self/fd fd; mount --bind /run/dev /dev""")
+        cards = "".join(f'instance {{\n id = "{n}"\n paths = ["/dev/nvidia{n}"]\n env = {{ NVIDIA_VISIBLE_DEVICES = "{n}" }}\n}}\n' for n in (1, 2))
+        settings = machine.config.parent / "test.hcl"
+        settings.write_text(settings.read_text().replace('paths  = ["/dev/full", "/dev/random"]', cards))
+        machine.run(BINARY, "install", "-users", "lab")
+        machine.wait_for_team()
+        assert [machine.here("one", f"-gpus {count} printenv CUDA_VISIBLE_DEVICES").stdout for count in (1, 2)] == ["0\n", "0,1\n"]

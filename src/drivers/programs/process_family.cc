@@ -1,0 +1,176 @@
+#include "drivers/programs/process_family.h"
+
+#include <fcntl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <optional>
+#include <vector>
+
+namespace nl::launcher {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+
+constexpr timespec kOomPollInterval{1, 0};
+/// No signal announces that a process has become an orphan.
+constexpr timespec kOrphanPollInterval{0, 100'000'000};
+/// A writer such as that of `tee >(gzip > file)` ends only after its shell.
+constexpr std::chrono::seconds kLingerMax{5};
+/// Without a cgroup, the supervisor's SIGKILL at the end of the grace period would reach only the
+/// launcher, so the launcher acts first.
+constexpr std::chrono::milliseconds kKillLead{300};
+/// After these rounds, the supervisor kills what is left in the cgroup.
+constexpr int kKillRoundsMax = 200;
+constexpr timespec kKillRoundTimeout{0, 10'000'000};
+constexpr std::size_t kNamedProcessesMax = 5;
+
+std::string read_small_file(const std::string& path) {
+    std::string text(BUFSIZ, '\0');
+    const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    const ssize_t size = fd < 0 ? 0 : read(fd, text.data(), text.size());
+    if (fd >= 0) {
+        close(fd);
+    }
+    text.resize(static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
+    return text;
+}
+
+/// Daemons become this process's children, so they are found even without a cgroup.
+std::vector<pid_t> own_children() {
+    std::string list = read_small_file("/proc/thread-self/children");
+    // The last number may be cut short.
+    list.resize(list.rfind(' ') + 1);
+    std::vector<pid_t> out;
+    for (char* next = list.data(); *next != '\0'; ++next) {
+        if (const auto child = static_cast<pid_t>(std::strtol(next, &next, 10)); child > 0) {
+            out.push_back(child);
+        }
+    }
+    return out;
+}
+
+std::string describe_processes(const std::vector<pid_t>& processes) {
+    std::string out;
+    for (std::size_t i = 0; i < std::min(processes.size(), kNamedProcessesMax); ++i) {
+        const std::string pid = std::to_string(processes[i]);
+        std::string name = read_small_file("/proc/" + pid + "/comm");
+        std::erase_if(name, [](char c) { return c < ' ' || c > '~'; });
+        out.append(i > 0 ? ", " : "").append(name).append(" (PID ").append(pid).append(")");
+    }
+    return processes.size() > kNamedProcessesMax ? out + " and others" : out;
+}
+
+class Family {
+public:
+    Family(pid_t command, std::chrono::milliseconds grace_period)
+        : command_(command), grace_period_(grace_period) {
+        sigfillset(&signals_);
+    }
+
+    FamilyEnd supervise(const std::function<bool()>& is_out_of_memory) {
+        FamilyEnd out;
+        for (bool has_children = true; has_children && !out.is_out_of_memory;) {
+            if (status_ && Clock::now() >= deadline_) {
+                out.killed = describe_processes(own_children());
+                break;
+            }
+            const bool has_orphans = status_ || stop_signal_ != 0;
+            forward(sigtimedwait(
+                &signals_, nullptr, has_orphans ? &kOrphanPollInterval : &kOomPollInterval
+            ));
+            has_children = reap();
+            out.is_out_of_memory = is_out_of_memory();
+            stop_orphans();
+        }
+        kill_all();
+        out.status = status_.value_or(0);
+        return out;
+    }
+
+private:
+    void forward(int number) {
+        if (number <= 0 || number == SIGCHLD) {
+            return;
+        }
+        // The command may have left its group. Once it has ended, its PID means only the group.
+        kill(status_ || getpgid(command_) == command_ ? -command_ : command_, number);
+        const bool asks_to_stop =
+            number == SIGTERM || number == SIGINT || number == SIGHUP || number == SIGQUIT;
+        if (asks_to_stop) {
+            stop_signal_ = number;
+            stopped_.clear();
+            deadline_ = Clock::now() + grace_period_ - kKillLead;
+        }
+    }
+
+    /// Returns false if no child is left.
+    bool reap() {
+        int status = 0;
+        pid_t ended = 0;
+        while ((ended = waitpid(-1, &status, WNOHANG)) > 0) {
+            if (ended != command_ || status_) {
+                continue;
+            }
+            status_ = status;
+            // A command that has survived a signal for this long was not being stopped.
+            if (stop_signal_ == 0 || Clock::now() >= deadline_ + kLingerMax) {
+                stop_signal_ = 0;
+                deadline_ = Clock::now() + kLingerMax;
+            }
+        }
+        return ended == 0;
+    }
+
+    /// A process outside the command's group has not seen the stop signal. While its parent lives,
+    /// stopping it is that parent's job.
+    void stop_orphans() {
+        if (!status_ || stop_signal_ == 0) {
+            return;
+        }
+        for (const pid_t child : own_children()) {
+            const pid_t group = getpgid(child);
+            if (group > 0 && group != command_ && group != getpgrp() &&
+                std::ranges::count(stopped_, group) == 0) {
+                stopped_.push_back(group);
+                kill(-group, stop_signal_);
+            }
+        }
+    }
+
+    void kill_all() {
+        for (int round = 0; round < kKillRoundsMax && reap(); ++round) {
+            for (const pid_t child : own_children()) {
+                kill(child, SIGKILL);
+            }
+            sigtimedwait(&signals_, nullptr, &kKillRoundTimeout);
+        }
+    }
+
+    const pid_t command_;
+    const std::chrono::milliseconds grace_period_;
+    sigset_t signals_{};
+    /// Set once the command has ended.
+    std::optional<int> status_;
+    int stop_signal_{0};
+    /// The other process groups that have got `stop_signal_`.
+    std::vector<pid_t> stopped_;
+    /// When the processes that outlive the command are killed.
+    Clock::time_point deadline_;
+};
+
+}  // namespace
+
+FamilyEnd supervise_family(
+    pid_t command,
+    std::chrono::milliseconds grace_period,
+    const std::function<bool()>& is_out_of_memory
+) {
+    return Family(command, grace_period).supervise(is_out_of_memory);
+}
+
+}  // namespace nl::launcher
