@@ -18,9 +18,11 @@
 #include "api/volumes/csi_volumes.h"
 #include "api/volumes/job_volumes.h"
 #include "model/answers/job_answers.h"
+#include "model/runs/submitted.h"
 #include "state/commands/alloc.h"
 #include "state/commands/eval.h"
 #include "state/commands/job.h"
+#include "state/features.h"
 #include "state/queries/items.h"
 #include "wire/json.h"
 
@@ -277,6 +279,15 @@ Outcome register_with_volumes(
     command.job = std::make_shared<const model::Job>(std::move(job));
     command.keep_versions = context.agent->job_tracked_versions;
     command.resume = body.resume;
+    constexpr std::uint64_t kRetryLevel = 12;
+    if (body.resume && old != nullptr && old->status != "dead" && !old->stop &&
+        old->meta.contains(model::kSubmittedMeta) &&
+        state::feature_level(context.state) < kRetryLevel) {
+        more.emplace_back(
+            "the job is still running, and until the upgrade is final its failed items run again "
+            "only if you resume it after its end"
+        );
+    }
     take_submission(body.submission, context.agent->limits.job_source_max, command, more);
     more.insert(more.end(), admitted.begin(), admitted.end());
     std::string warnings = with_warnings(intake.warnings, more);

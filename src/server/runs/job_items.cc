@@ -134,9 +134,11 @@ bool will_run_again(
     if (step != nullptr && record.placed < step->since) {
         return !has_succeeded || !step->keeps_results;
     }
-    const auto alloc =
-        model::is_failure(record.outcome) ? snapshot.alloc(record.alloc_id) : std::nullopt;
-    if (!alloc) {
+    const auto alloc = has_succeeded ? std::nullopt : snapshot.alloc(record.alloc_id);
+    if (alloc && alloc->details().desired_transition.migrate_disable_placement.value_or(false)) {
+        return false;
+    }
+    if (!alloc || !model::is_failure(record.outcome)) {
         return !has_succeeded && !model::is_failure(record.outcome);
     }
     const state::AllocDetails& details = alloc->details();

@@ -269,7 +269,10 @@ void Steps::count_copy(Step& step, const Copy& copy, std::int64_t by) {
 Steps::Outcome Steps::outcome_of(const Run& run, const state::AllocView& alloc) const {
     const state::AllocDetails& details = alloc.details();
     const bool is_wanted = alloc.desired_status() == AllocDesiredStatus::Run;
-    const auto retry = run.superseded ? Outcome::Failed : Outcome::Retry;
+    const bool is_forced = details.desired_transition.force_reschedule.value_or(false);
+    const bool stays_empty = details.desired_transition.migrate_disable_placement.value_or(false) &&
+                             model::runs_to_completion(*run.job, alloc.group());
+    const auto retry = run.superseded || stays_empty ? Outcome::Failed : Outcome::Retry;
     switch (alloc.client_status()) {
         case AllocClientStatus::Pending:
         case AllocClientStatus::Running:
@@ -277,7 +280,7 @@ Steps::Outcome Steps::outcome_of(const Run& run, const state::AllocView& alloc) 
             return run.superseded && is_between_tries(alloc) ? Outcome::Failed : Outcome::Live;
         case AllocClientStatus::Complete:
             if (state::is_complete_by_timeout(alloc)) {
-                return Outcome::Failed;
+                return is_forced && is_wanted ? retry : Outcome::Failed;
             }
             return state::has_done_its_work(alloc) ? Outcome::Done : retry;
         case AllocClientStatus::Lost:
@@ -285,8 +288,7 @@ Steps::Outcome Steps::outcome_of(const Run& run, const state::AllocView& alloc) 
         case AllocClientStatus::Failed:
             break;
     }
-    if (!is_wanted || !details.next_allocation.is_nil() ||
-        details.desired_transition.force_reschedule.value_or(false)) {
+    if (!is_wanted || !details.next_allocation.is_nil() || is_forced) {
         return retry;
     }
     const auto& policy = alloc.group().reschedule_policy;

@@ -7,8 +7,10 @@
 #include "base/in_progress.h"
 #include "model/node_problems.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitted.h"
 #include "server/backups/backup_jobs.h"
 #include "server/nodes/connection_events.h"
+#include "server/runs/job_items.h"
 #include "server/verdicts/alloc_evidence.h"
 #include "server/verdicts/job_evidence.h"
 #include "server/verdicts/outages.h"
@@ -148,6 +150,25 @@ std::optional<model::Verdict> backup_job_verdict(
     return verdict_of(kRepeatable, evidence, subject);
 }
 
+/// The usual verdict describes one item, and advises editing a job file that a submission lacks.
+void count_failed_items(
+    const state::Snapshot& state, const model::Job& job, model::Verdict& verdict
+) {
+    // clang-format off
+    constexpr verdicts::StatusRule kFailedItems{verdicts::Cause::RunFailed, verdicts::Word::Failed, "{what}", "Read why with `nomad-lite job logs{namespace} -failed {job}`. Then run only those items again: nomad-lite job submit{namespace} -resume {job}"};
+    // clang-format on
+    if (verdict.word != verdicts::Word::Failed || !job.meta.contains(model::kSubmittedMeta) ||
+        job.task_groups.size() != 1 || job.task_groups.front().each.is_null()) {
+        return;
+    }
+    if (const JobItems items = job_items(state, job, true, ListedItems::None); items.failed > 0) {
+        verdict.reason =
+            fmt::format("{} of {} items failed; {}", items.failed, items.total, verdict.reason);
+        verdict.help =
+            verdict_of(kFailedItems, verdicts::Evidence{}, {job.namespace_, job.id}).help;
+    }
+}
+
 /// Identifies a job's status in the crash record. The children of a job share their parent's, or
 /// each new one could crash the server again.
 Uuid status_id(const state::Snapshot& state, const std::string& ns, const std::string& job_id) {
@@ -185,6 +206,7 @@ model::Verdict job_verdict(
             return std::move(*verdict);
         }
         model::Verdict verdict = verdict_from_observation(seen, job);
+        count_failed_items(state, job, verdict);
         if (verdict.word == verdicts::Word::Failed && is_failure_seen(state, job)) {
             verdict.problem = false;
             verdict.rank += verdicts::kWordCount;

@@ -1,6 +1,10 @@
 #include "state/commands/array_changes.h"
 
 #include "model/runs/steps.h"
+#include "model/runs/submitter.h"
+#include "state/apply/applied_level.h"
+#include "state/apply/applying.h"
+#include "state/commands/alloc.h"
 #include "state/commands/job.h"
 #include "state/commands/job_amendment.h"
 #include "state/queries/items.h"
@@ -75,6 +79,36 @@ bool has_items_to_resume(
     return std::ranges::any_of(allocs, [&](const AllocView& alloc) {
         return version_of_job(alloc.job()) == version_of_job(job) && is_retryable(alloc);
     });
+}
+
+void retry_failed_items(Applying& a, const model::Job& job, const Range<AllocRow>& allocs) {
+    constexpr std::uint64_t kRetryLevel = 12;
+    const model::Run* run = run_of_items(a.tables(), job.namespace_, job.id, version_of_job(job));
+    if (feature_level(a.tables()) < kRetryLevel || run == nullptr ||
+        run->state != model::RunState::Running) {
+        return;
+    }
+    AllocDesiredTransition retries;
+    for (const AllocView alloc : allocs) {
+        const auto& tasks = alloc.group().tasks;
+        if (version_of_job(alloc.job()) == version_of_job(job) && !tasks.empty() &&
+            tasks.front().driver == model::kUserDriver && is_retryable(alloc) &&
+            alloc.details().next_allocation.is_nil()) {
+            retries.items.push_back({alloc.id(), retry_transition(alloc)});
+        }
+    }
+    const model::RunStep* step =
+        retries.items.empty()
+            ? nullptr
+            : a.tables().run_steps.find<StepByName>({run->id, job.task_groups.front().name});
+    if (step == nullptr) {
+        return;
+    }
+    // This voids a command with which the leader may be about to end the step.
+    const model::Run unchanged = *run;
+    a.put_run_step(model::RunStep(*step));
+    a.put_run(unchanged);
+    static_cast<void>(apply(a, retries));
 }
 
 }  // namespace nl::state::commands

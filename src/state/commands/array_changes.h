@@ -6,6 +6,10 @@
 #include "state/queries/items.h"
 #include "state/snapshot.h"
 
+namespace nl::state {
+class Applying;
+}
+
 namespace nl::state::commands {
 
 /// Returns true if `fresh` differs from the unfinished batch job `known` only in its priority and
@@ -25,5 +29,8 @@ bool resizes_open_steps(
 bool has_items_to_resume(
     const Tables& tables, const model::Job& job, const Range<AllocRow>& allocs
 );
+
+/// Runs the failed items of a running `job submit -here` array again, next to those that run.
+void retry_failed_items(Applying& a, const model::Job& job, const Range<AllocRow>& allocs);
 
 }  // namespace nl::state::commands

@@ -327,6 +327,7 @@ Result<void> apply(Applying& a, JobRegister&& command) {
     const bool keeps_items = known != nullptr && feature_level(a.tables()) >= kItemRecordsLevel;
     const bool reopens = keeps_items && command.resume &&
                          has_items_to_resume(a.tables(), *known, allocs_of(a, *known));
+    const bool resumes = command.resume;
     if (known != nullptr && !reopens && !spec_changed(*known, *command.job)) {
         job_modify_index = known->job_modify_index;
     } else if (known != nullptr && amends(a, *known, *command.job)) {
@@ -335,6 +336,10 @@ Result<void> apply(Applying& a, JobRegister&& command) {
         // A count that drops started items needs a new version, which keeps the finished ones.
         command.resume = command.resume || (keeps_items && only_resizes(*known, *command.job));
         job_modify_index = store_version(a, known, std::move(command));
+    }
+    if (resumes && known != nullptr &&
+        find_job(a, known->namespace_, known->id)->version == known->version) {
+        retry_failed_items(a, *known, allocs_of(a, *known));
     }
     put_eval(a, std::move(eval), job_modify_index);
     return {};
