@@ -1,6 +1,7 @@
 #include "cli/follow/observe.h"
 
 #include "cli/follow/failure.h"
+#include "model/allocation/event_cause.h"
 
 #include <algorithm>
 #include <array>
@@ -33,6 +34,12 @@ std::optional<bool> optional_flag(Doc flag) {
     return flag.is_null() ? std::nullopt : std::optional(flag.flag());
 }
 
+bool is_template_failure(Doc event) {
+    // Nodes up to release 0.4.0 do not set the detail.
+    return event["Details"][model::kTemplateFailedDetail].text() == "true" ||
+           event["KillReason"].text().starts_with("Template failed");
+}
+
 outcome::Event observe_event(Doc event) {
     using Kind = outcome::Event::Kind;
     const std::string type = event["Type"].text();
@@ -56,7 +63,7 @@ outcome::Event observe_event(Doc event) {
         .signal = event["Signal"].integer(),
         .fails_task = event["FailsTask"].flag() || std::ranges::count(kFailures, type) > 0,
         .is_out_of_memory = event["Details"]["oom_killed"].text() == "true",
-        .is_template_failure = text.contains("Template failed")
+        .is_template_failure = is_template_failure(event)
     };
 }
 

@@ -310,6 +310,7 @@ private:
     bool next_restart_skips_delay_ = false;
     bool kill_fails_ = false;
     std::string kill_reason_;
+    bool is_killed_by_template_ = false;
     std::vector<std::string> hooks_done_;
     /// Tokens changed that the task takes with the next start, in the allocation's turn.
     WallTime tokens_changed_;

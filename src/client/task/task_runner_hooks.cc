@@ -3,6 +3,7 @@
 #include "client/lifecycle/signals.h"
 #include "client/lifecycle/task_events.h"
 #include "client/task/task_runner.h"
+#include "model/allocation/event_cause.h"
 
 #include <algorithm>
 #include <ranges>
@@ -94,11 +95,13 @@ void TaskRunner::give_up(RunnerContext& c, const std::string& why) {
     if (phase_ == Phase::Setup) {
         model::TaskEvent event = events::killing({}, why);
         event.fails_task = true;
+        event.details[model::kTemplateFailedDetail] = "true";
         add_event(c, std::move(event));
         die(c, true);
         return;
     }
     kill_fails_ = true;
+    is_killed_by_template_ = true;
     kill_reason_ = why;
     kill(c, std::nullopt, true);
 }
@@ -158,10 +161,12 @@ void TaskRunner::on_script(RunnerContext& c, const ScriptDone& done) {
     const std::string why = fmt::format(
         "Template failed to run script {}: {}", done.command, done.result.error().message
     );
+    model::TaskEvent event = events::said("Task hook failed", why);
+    event.details[model::kTemplateFailedDetail] = "true";
     if (done.fail_on_error) {
-        kill_as_failed(c, events::said("Task hook failed", why), why);
+        kill_as_failed(c, std::move(event), why);
     } else {
-        add_event(c, events::said("Task hook failed", why));
+        add_event(c, std::move(event));
     }
 }
 

@@ -2,6 +2,7 @@
 #include "client/lifecycle/signals.h"
 #include "client/lifecycle/task_events.h"
 #include "client/task/task_runner.h"
+#include "model/allocation/event_cause.h"
 #include "model/allocation/instance_data.h"
 
 #include <algorithm>
@@ -115,7 +116,11 @@ int TaskRunner::stop_signal() const {
 
 void TaskRunner::stop_now(RunnerContext& c) {
     const Duration timeout = is_killed_at_once_ ? Duration{} : kill_timeout(c);
-    add_event(c, events::killing(timeout, kill_reason_));
+    model::TaskEvent event = events::killing(timeout, kill_reason_);
+    if (std::exchange(is_killed_by_template_, false)) {
+        event.details[model::kTemplateFailedDetail] = "true";
+    }
+    add_event(c, std::move(event));
     phase_ = Phase::Stopping;
     deadline_ = c.now.instant + timeout + kStopGrace;
     request_stop(c, is_killed_at_once_ ? kSigKill : stop_signal(), timeout);

@@ -18,6 +18,9 @@ inline constexpr std::string_view kOneWriterPhrase = "allows only one writer";
 inline constexpr std::string_view kNodeUnreachablePhrase =
     "no connection between the node and the servers";
 
+/// This key of an event's details is "true" if a template or its script has failed the task.
+inline constexpr const char* kTemplateFailedDetail = "template_failed";
+
 /// Returns the event with the cause recorded. A cause that has no stored name is not recorded.
 TaskEvent with_failure_cause(TaskEvent event, FailureCause cause);
 
