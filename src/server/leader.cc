@@ -20,6 +20,7 @@
 #include "server/updates/replacements.h"
 #include "server/updates/restarts.h"
 #include "server/updates/rollouts.h"
+#include "server/updates/approvals.h"
 #include "server/updates/spares.h"
 #include "server/volumes/volume_claims.h"
 #include "state/commands/eval.h"
@@ -106,6 +107,7 @@ struct Leader::Duties {
             }
         }
         deployments.rebuild(snapshot, now);
+        approvals.rebuild(snapshot, now);
         steps.rebuild(snapshot);
         drainer.rebuild(snapshot, now);
         rollouts.rebuild(snapshot, now);
@@ -176,6 +178,7 @@ struct Leader::Duties {
             rebalancer.applied(effects, now);
             replacements.applied(effects, snapshot, now);
             spares.applied(effects, snapshot);
+            approvals.applied(effects, snapshot, now);
             for (const Uuid& node : volumes.applied(effects, snapshot)) {
                 queue.capacity_changed(node);
             }
@@ -423,6 +426,9 @@ struct Leader::Duties {
         for (auto& command : deployments.tick(snapshot, now, wall, rng)) {
             deployment_tickets.insert(propose(std::move(command)));
         }
+        for (auto& command : approvals.tick(snapshot, now, wall, rng)) {
+            propose(std::move(command));
+        }
         for (StepsCommand& command : steps.tick(snapshot, now, wall, rng)) {
             if (auto* changes = std::get_if<state::commands::RunSteps>(&command)) {
                 if (!step_plans.take(*changes, snapshot, broker, now, wall)) {
@@ -616,6 +622,7 @@ struct Leader::Duties {
              heartbeats.next_deadline(),
              connection_events.next_deadline(),
              deployments.next_deadline(),
+             approvals.next_deadline(),
              steps.next_deadline(),
              disruptions.next_deadline(),
              drainer.next_deadline(),
@@ -647,6 +654,7 @@ struct Leader::Duties {
     PlanApplier applier;
     NodeStreams streams;
     Deployments deployments;
+    Approvals approvals;
     Steps steps;
     Disruptions disruptions;
     Drainer drainer;

@@ -179,6 +179,8 @@ constexpr auto kAddition = std::to_array<Field>({
 constexpr auto kInternal = std::to_array<Field>({
     {"Allocation", "gang_env"},
     {"CSIVolume", "kept"},
+    {"Deployment", "may_recover"},
+    {"DeploymentStatusUpdate", "may_recover"},
     {"TaskState", "trouble"},
     {"TaskState", "handover"},
     {"ServiceRegistration", "routing"},

@@ -336,6 +336,8 @@ struct DeploymentRequest {
     std::vector<std::string> groups;
     std::vector<std::string> healthy_allocation_ids;
     std::vector<std::string> unhealthy_allocation_ids;
+    /// The caller fails the deployment because of its instances, and does not reject its version.
+    bool may_recover = false;
     NL_FIELDS(
         DeploymentRequest,
         (1, deployment_id),
@@ -343,7 +345,8 @@ struct DeploymentRequest {
         (3, all),
         (4, groups),
         (5, healthy_allocation_ids),
-        (6, unhealthy_allocation_ids)
+        (6, unhealthy_allocation_ids),
+        (7, may_recover)
     )
 };
 
@@ -424,6 +427,9 @@ Outcome fail_deployment(const Request& request, const PathValues& path, const Co
     commands::DeploymentStatusSet command;
     command.update.deployment_id = target.deployment->id;
     command.update.status = model::DeploymentStatus::Failed;
+    command.update.may_recover =
+        target.body.may_recover &&
+        state::feature_level(context.state) >= commands::kLevelOfRecoveredDeployments;
     const bool reverts = std::ranges::any_of(target.deployment->task_groups, [](const auto& g) {
         return g.second.auto_revert;
     });

@@ -59,6 +59,9 @@ struct Deployment {
     Index modify_index{};
     std::int64_t create_time{};
     std::int64_t modify_time{};
+    /// It failed because of its instances' health, and not because a person wanted that. It then
+    /// still succeeds once all instances run its version and are healthy. Never in JSON.
+    bool may_recover{};
 
     NL_FIELDS(
         Deployment,
@@ -77,7 +80,8 @@ struct Deployment {
         (13, create_index),
         (14, modify_index),
         (15, create_time),
-        (16, modify_time)
+        (16, modify_time),
+        (17, may_recover)
     )
 };
 

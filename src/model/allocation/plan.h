@@ -122,8 +122,16 @@ struct DeploymentStatusUpdate {
     Uuid deployment_id{};
     DeploymentStatus status{};
     std::string status_description{};
+    /// See Deployment::may_recover.
+    bool may_recover{};
 
-    NL_FIELDS(DeploymentStatusUpdate, (1, deployment_id), (2, status), (3, status_description))
+    NL_FIELDS(
+        DeploymentStatusUpdate,
+        (1, deployment_id),
+        (2, status),
+        (3, status_description),
+        (4, may_recover)
+    )
 };
 
 struct Plan {

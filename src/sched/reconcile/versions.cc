@@ -12,25 +12,6 @@
 namespace nl::sched {
 namespace {
 
-/// Whether two versions differ only in what scaling, stopping and starting change.
-bool same_release(const model::Job& a, const model::Job& b) {
-    if (a.task_groups.size() != b.task_groups.size()) {
-        return false;
-    }
-    model::Job copy = a;
-    copy.stop = b.stop;
-    for (std::size_t g = 0; g < copy.task_groups.size(); ++g) {
-        model::TaskGroup& group = copy.task_groups[g];
-        const model::TaskGroup& other = b.task_groups[g];
-        group.count = other.count;
-        group.scaling = other.scaling;
-        for (std::size_t t = 0; t < std::min(group.tasks.size(), other.tasks.size()); ++t) {
-            group.tasks[t].scaling_policies = other.tasks[t].scaling_policies;
-        }
-    }
-    return !state::commands::spec_changed(copy, b);
-}
-
 /// A scaling event is written by the same log entry as the version that it creates.
 bool was_created_by_scaling(const state::Snapshot& snapshot, const model::Job& job) {
     const state::ScalingEventsRow* events = snapshot.scaling_events(job.namespace_, job.id);
@@ -66,6 +47,24 @@ bool is_unpromoted(const model::DeploymentState& state) {
 }
 
 }  // namespace
+
+bool same_release(const model::Job& a, const model::Job& b) {
+    if (a.task_groups.size() != b.task_groups.size()) {
+        return false;
+    }
+    model::Job copy = a;
+    copy.stop = b.stop;
+    for (std::size_t g = 0; g < copy.task_groups.size(); ++g) {
+        model::TaskGroup& group = copy.task_groups[g];
+        const model::TaskGroup& other = b.task_groups[g];
+        group.count = other.count;
+        group.scaling = other.scaling;
+        for (std::size_t t = 0; t < std::min(group.tasks.size(), other.tasks.size()); ++t) {
+            group.tasks[t].scaling_policies = other.tasks[t].scaling_policies;
+        }
+    }
+    return !state::commands::spec_changed(copy, b);
+}
 
 JobHistory read_history(const state::Snapshot& snapshot, const model::Job* job) {
     JobHistory history;
@@ -108,6 +107,7 @@ model::Deployment inherited_failure(const model::Job& job, const model::Deployme
     model::Deployment d = new_deployment(job, failed.eval_priority);
     d.task_groups = failed.task_groups;
     d.status = model::DeploymentStatus::Failed;
+    d.may_recover = failed.may_recover;
     d.status_description =
         "Failed before it was scaled - new instances run the last approved job version";
     return d;

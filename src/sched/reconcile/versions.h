@@ -31,6 +31,9 @@ struct JobHistory {
     bool inherits_failure{false};
 };
 
+/// Whether two versions differ only in what scaling, stopping and starting change.
+bool same_release(const model::Job& a, const model::Job& b);
+
 /// Returns the job's stored versions and deployments. `job` may be null.
 JobHistory read_history(const state::Snapshot& snapshot, const model::Job* job);
 

@@ -34,6 +34,7 @@ protected:
             } else if (release_of(version) == crashing) {
                 fate.ends_after = seconds(1);
             }
+            fate.healthy = release_of(version) != late;
             return fate;
         };
         group().update = model::UpdateStrategy{
@@ -109,6 +110,15 @@ protected:
         add_node();
     }
     model::Deployment latest() { return *cluster.snapshot().latest_deployment("default", "web"); }
+    /// Runs release "a", and then "b" until just after its deployment has failed.
+    void fail_with_late_release() {
+        group().update->progress_deadline = seconds(61);
+        run("a");
+        late = "b";
+        run("b", seconds(64));
+        late.clear();
+        ASSERT_EQ(latest().status, model::DeploymentStatus::Failed);
+    }
     void add_migration_step() {
         model::TaskGroup step = sched::testing::make_job("web", "batch", 1).task_groups[0];
         step.name = "migrate";
@@ -126,6 +136,8 @@ protected:
     testing::Operator admin{cluster};
     model::Job job = sched::testing::make_job("web", "service", 2);
     std::string crashing;
+    /// Its node finds this release unhealthy at the deadline, but its tasks run from then on.
+    std::string late;
 };
 
 TEST_F(ApprovedVersions, AHigherCountAddsInstancesOfTheApprovedVersion) {
@@ -430,6 +442,59 @@ TEST_F(ApprovedVersions, ASystemJobsNewConstraintsWaitForPromotion) {
     EXPECT_EQ(running(), "a a b(canary)");
     ASSERT_TRUE(admin.promote("web"));
     EXPECT_EQ(settled(), "b b");
+}
+
+TEST_F(ApprovedVersions, AFailedVersionIsApprovedOnceAllItsInstancesAreHealthy) {
+    group().update->canary = 0;
+    group().update->max_parallel = 2;
+    fail_with_late_release();
+    cluster.fail_over();
+    EXPECT_EQ(settled(), "b b");
+    EXPECT_EQ(latest().status, model::DeploymentStatus::Successful);
+    EXPECT_TRUE(cluster.snapshot().job("default", "web")->stable);
+    EXPECT_EQ(cluster.snapshot().alloc(alloc_of("b"))->healthy(), true);
+    end_one("b", model::AllocClientStatus::Failed);
+    EXPECT_EQ(settled(), "b b");
+    drain_all();
+    EXPECT_EQ(settled(), "b b");
+}
+
+TEST_F(ApprovedVersions, ASystemJobsFailedVersionIsApprovedToo) {
+    make_system_job();
+    group().update->canary = 0;
+    group().update->max_parallel = 3;
+    group().update->progress_deadline = seconds(61);
+    run("a");
+    late = "b";
+    run("b", minutes(3));
+    late.clear();
+    add_node();
+    EXPECT_EQ(settled(), "b b b b");
+}
+
+TEST_F(ApprovedVersions, AFailedVersionThatOnlySomeInstancesRunIsNotApproved) {
+    group().update->canary = 0;
+    fail_with_late_release();
+    EXPECT_EQ(settled(), "a b");
+    EXPECT_EQ(latest().status, model::DeploymentStatus::Failed);
+}
+
+TEST_F(ApprovedVersions, AFailedCanaryIsNotApproved) {
+    group().update->canary = 2;
+    fail_with_late_release();
+    EXPECT_EQ(settled(), "a a");
+    EXPECT_EQ(latest().status, model::DeploymentStatus::Failed);
+}
+
+TEST_F(ApprovedVersions, ACancelledVersionIsNotApprovedAlthoughAllInstancesAreHealthy) {
+    group().update->canary = 0;
+    group().update->max_parallel = 2;
+    run("a");
+    run("b", seconds(1));
+    ASSERT_TRUE(admin.fail_deployment("web"));
+    EXPECT_EQ(settled(), "b b");
+    drain_all();
+    EXPECT_EQ(settled(), "a a");
 }
 
 }  // namespace

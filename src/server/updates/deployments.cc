@@ -9,6 +9,7 @@
 #include "state/commands/deployment.h"
 #include "state/commands/eval.h"
 #include "state/commands/replacement.h"
+#include "state/features.h"
 
 #include <fmt/format.h>
 
@@ -415,7 +416,10 @@ void make_it_fail(
         };
     }
     command.update = model::DeploymentStatusUpdate{
-        d.id, DeploymentStatus::Failed, std::move(rollback.description)
+        d.id,
+        DeploymentStatus::Failed,
+        std::move(rollback.description),
+        state::feature_level(snapshot) >= state::commands::kLevelOfRecoveredDeployments
     };
 }
 

@@ -6,6 +6,7 @@
 #include "state/apply/disk_records.h"
 #include "state/apply/item_records.h"
 #include "state/apply/stop_proofs.h"
+#include "state/commands/deployment.h"
 #include "state/queries/replacements.h"
 
 #include <set>
@@ -73,11 +74,23 @@ bool is_health_outdated(const Applying& a, const model::AllocStatus& report, con
     return d != nullptr && judged < d->job_spec_modify_index;
 }
 
+/// A node judges an allocation once, and repeats that in every report. Returns true if the servers
+/// have found the allocation healthy since, and its deployment has ended.
+bool is_health_overruled(const Applying& a, const model::AllocStatus& report, const AllocRow& row) {
+    if (*report.deployment_status->healthy || !AllocView(row).healthy().value_or(false) ||
+        row.origin->deployment_id.is_nil() ||
+        feature_level(a.tables()) < kLevelOfRecoveredDeployments) {
+        return false;
+    }
+    const auto* d = a.tables().deployments.find<DeploymentById>({row.origin->deployment_id});
+    return d == nullptr || !model::is_active(d->status);
+}
+
 /// Whether somebody asks for the health that the node reports: a deployment, later steps, or who
 /// moves others of the group when this one is healthy (for these it need not be told of failure).
 bool is_health_kept(const Applying& a, const model::AllocStatus& report, const AllocRow& row) {
     if (!report.deployment_status || !report.deployment_status->healthy.has_value() ||
-        is_health_outdated(a, report, row)) {
+        is_health_outdated(a, report, row) || is_health_overruled(a, report, row)) {
         return false;
     }
     const model::TaskGroup& group = row.origin->share->task_group();

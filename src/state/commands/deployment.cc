@@ -37,6 +37,7 @@ void set_status(Applying& a, const model::DeploymentStatusUpdate& update) {
         }
     }
     deployment->status = update.status;
+    deployment->may_recover = update.may_recover;
     deployment->status_description = update.status_description;
     if (update.status == model::DeploymentStatus::Successful) {
         a.mark_stable(*deployment);
@@ -73,6 +74,33 @@ void set_health(
         row.modify_time = a.time().unix_ns;
         a.put_alloc(std::move(row), false);
     }
+}
+
+Result<void> recover_deployment(Applying& a, const DeploymentAllocHealth& command) {
+    const auto* d = a.tables().deployments.find<DeploymentById>({command.deployment_id});
+    const JobRow* row =
+        d == nullptr ? nullptr : a.tables().jobs.find<JobByName>({d->namespace_, d->job_id});
+    if (row == nullptr || !d->may_recover || row->job->version != d->job_version ||
+        row->job->create_index != d->job_create_index) {
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "deployment \"{}\" can no longer succeed",
+            command.deployment_id
+        );
+    }
+    for (const Uuid& id : command.healthy) {
+        // After scaling, an instance belongs to the deployment whose failure this one inherited.
+        if (const AllocRow* alloc = a.alloc(id)) {
+            set_health(a, Uuid(alloc->origin->deployment_id), {id}, true);
+        }
+    }
+    set_status(
+        a,
+        {command.deployment_id,
+         model::DeploymentStatus::Successful,
+         "Deployment completed successfully after it had failed"}
+    );
+    return finish(a, command.eval, {});
 }
 
 }  // namespace
@@ -151,6 +179,9 @@ Result<void> apply(Applying& a, const DeploymentPromote& command) {
 }
 
 Result<void> apply(Applying& a, const DeploymentAllocHealth& command) {
+    if (command.recovers) {
+        return recover_deployment(a, command);
+    }
     NL_TRY_VOID(check_active(a, command.deployment_id));
     for (const auto* ids : {&command.healthy, &command.unhealthy}) {
         for (const Uuid& id : *ids) {

@@ -14,6 +14,9 @@ class Applying;
 
 namespace nl::state::commands {
 
+/// From this feature level on (state/features.h), a failed deployment may still succeed.
+inline constexpr std::uint64_t kLevelOfRecoveredDeployments = 12;
+
 /// Refusals: unknown or already finished deployment.
 struct DeploymentStatusSet {
     static constexpr CommandType kType = CommandType::DeploymentStatus;
@@ -43,6 +46,8 @@ struct DeploymentAllocHealth {
     Box<model::DeploymentStatusUpdate> update{};
     Box<model::Evaluation> eval{};
     Box<JobRegister> rollback{};
+    /// Makes a deployment with `may_recover` successful, unless its job has changed since.
+    bool recovers{};
     NL_FIELDS(
         DeploymentAllocHealth,
         (1, deployment_id),
@@ -50,7 +55,8 @@ struct DeploymentAllocHealth {
         (3, unhealthy),
         (4, update),
         (5, eval),
-        (6, rollback)
+        (6, rollback),
+        (7, recovers)
     )
 };
 
