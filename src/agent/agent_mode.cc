@@ -72,7 +72,7 @@ public:
         return with_bound_port(resolved.advertise_http, bound);
     }
 
-    void add_to_view(api::AgentView&) const override {}
+    void add_to_view(api::AgentView& view) const override { view.stores_first_configs = true; }
 };
 
 }  // namespace

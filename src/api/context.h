@@ -175,6 +175,8 @@ struct AgentView {
     /// The drivers that may run a job of the batch queue, best first (docker, exec, raw_exec).
     std::string batch_queue_driver = "raw_exec";
     std::string batch_queue_image = "alpine:latest";
+    /// A new cluster's leader stores the scheduler and autopilot settings of its configuration.
+    bool stores_first_configs = false;
 };
 
 struct Context {

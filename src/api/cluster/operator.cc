@@ -208,7 +208,32 @@ Outcome restore_snapshot(const Request& request, const PathValues&, const Contex
 
 // ---- scheduler
 
-Outcome get_scheduler(const Request& request, const PathValues&, const Context& context) {
+constexpr Duration kFirstConfigsWait = seconds(5);
+
+/// Calls `respond` once a new cluster's leader has stored its configured settings, or at the
+/// deadline. A caller that read the built-in ones would write them back with its own change.
+Outcome after_first_configs(
+    const Context& context, Instant deadline, std::function<Outcome(const Context&)> respond
+) {
+    const bool are_stored = context.state.scheduler_config().modify_index != Index{} &&
+                            context.state.autopilot_config().modify_index != Index{};
+    if (are_stored || !context.agent->stores_first_configs || context.now >= deadline) {
+        return respond(context);
+    }
+    Parked parked;
+    parked.on = WaitChange{
+        {state::watch_table(state::TableId::SchedulerConfig),
+         state::watch_table(state::TableId::AutopilotConfig)},
+        context.state.index(),
+        deadline
+    };
+    parked.resume = [deadline, then = std::move(respond)](const Context& later, const WaitEnd&) {
+        return after_first_configs(later, deadline, then);
+    };
+    return parked;
+}
+
+Outcome read_scheduler(const Request& request, const Context& context) {
     return read_envelope(
         request,
         context,
@@ -224,6 +249,14 @@ Outcome get_scheduler(const Request& request, const PathValues&, const Context& 
                 {}
             };
         }
+    );
+}
+
+Outcome get_scheduler(const Request& request, const PathValues&, const Context& context) {
+    return after_first_configs(
+        context,
+        context.now + kFirstConfigsWait,
+        [request](const Context& c) { return read_scheduler(request, c); }
     );
 }
 
@@ -283,7 +316,13 @@ Outcome put_scheduler(const Request& request, const PathValues&, const Context& 
 // ---- autopilot
 
 Outcome get_autopilot(const Request&, const PathValues&, const Context& context) {
-    return json_response(wire::to_json(context.state.autopilot_config()));
+    return after_first_configs(
+        context,
+        context.now + kFirstConfigsWait,
+        [](const Context& c) -> Outcome {
+            return json_response(wire::to_json(c.state.autopilot_config()));
+        }
+    );
 }
 
 Outcome put_autopilot(const Request& request, const PathValues&, const Context& context) {

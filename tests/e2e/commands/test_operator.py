@@ -375,3 +375,20 @@ def test_an_event_stream_ends_with_its_server():
         agent.terminate()
         # A cut stream would raise IncompleteRead.
         answer.read()
+
+
+def test_the_first_readable_settings_are_those_of_the_configuration():
+    """`set-config` writes back what it has read."""
+    with Cluster() as cluster:
+        servers = cluster.start_servers(3, lambda _: 'default_scheduler_config {\n scheduler_algorithm = "spread"\n }',
+                                        "autopilot {\n cleanup_dead_servers = false\n}\n")
+        api = servers[0].api()
+
+        def read():
+            try:
+                return api.get("/v1/operator/scheduler/configuration")
+            except ApiError:
+                return None
+        first = until("a leader's answer", read)
+        assert first["SchedulerConfig"]["SchedulerAlgorithm"] == "spread"
+        assert not api.get("/v1/operator/autopilot/configuration")["CleanupDeadServers"]
