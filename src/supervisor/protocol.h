@@ -24,6 +24,11 @@ inline constexpr std::size_t kMaxFrameBytes = 1U << 20;
 /// What an exit status is when the process ended before it was let go; never reported to the agent.
 inline constexpr int kNeverStartedExit = 252;
 
+/// Followed by the task's pid, the name of the guardian's memory file with its encoded SpawnSpec.
+/// An environment has secrets, so it stays off the disk, and the guardian outlives agents,
+/// supervisors and upgrades.
+inline constexpr const char* kKeptSpecName = "nomad-lite-spec-";
+
 enum class Kind : std::uint16_t {
     // Agent to supervisor.
     Hello = 1,
@@ -207,6 +212,8 @@ struct SpawnSpec {
     std::int64_t kill_timeout_ns{};
     /// The signal that it needs then instead of the machine's SIGTERM, or 0.
     std::int64_t kill_signal{};
+    /// The guardian keeps this spec in memory while the task runs (kKeptSpecName).
+    bool is_kept{};
 
     std::string encode() const {
         FieldWriter w;
@@ -238,6 +245,7 @@ struct SpawnSpec {
         w.number(66, own_cwd ? 1 : 0);
         w.number(67, kill_timeout_ns);
         w.number(68, kill_signal);
+        w.number(69, is_kept ? 1 : 0);
         return w.out();
     }
     static std::optional<SpawnSpec> decode(std::string_view payload) {
@@ -328,6 +336,9 @@ struct SpawnSpec {
                     break;
                 case 68:
                     s.kill_signal = r.number();
+                    break;
+                case 69:
+                    s.is_kept = r.number() != 0;
                     break;
                 default:
                     break;

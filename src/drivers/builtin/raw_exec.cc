@@ -138,6 +138,7 @@ Result<supervisor::SpawnSpec> RawExec::make_spec(const client::TaskSpec& task) c
     spec.oom_score_adj = config.oom_score_adj;
     NL_TRY_VOID(enter_other_groups(config, tasks().cgroups(), spec));
     spec.net_ns = task.network.net_ns;
+    spec.is_kept = true;
     return spec;
 }
 

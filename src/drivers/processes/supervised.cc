@@ -36,6 +36,25 @@ std::string read_proc(const std::string& path) {
     return std::move(out).str();
 }
 
+/// Returns the spec that the guardian keeps for the task. There is none for a task of an earlier
+/// release, or after the guardian has died.
+std::optional<supervisor::SpawnSpec> kept_spec(int guardian, int pid, const std::string& id) {
+    const std::string name = fmt::format("/memfd:{}{} (deleted)", supervisor::kKeptSpecName, pid);
+    std::error_code error;
+    for (std::filesystem::directory_iterator at(fmt::format("/proc/{}/fd", guardian), error);
+         !error && at != std::filesystem::directory_iterator();
+         at.increment(error)) {
+        if (std::error_code closed; std::filesystem::read_symlink(at->path(), closed) != name) {
+            continue;
+        }
+        if (auto spec = supervisor::SpawnSpec::decode(read_proc(at->path()));
+            spec && spec->id == id) {
+            return spec;
+        }
+    }
+    return std::nullopt;
+}
+
 client::ExitResult result_of(const supervisor::ExitInfo& exit) {
     client::ExitResult result;
     result.exit_code = exit.exit_code;
@@ -486,7 +505,7 @@ void Supervised::end_left_execs() {
     });
 }
 
-Result<supervisor::SpawnSpec> Supervised::surroundings(const client::TaskId& id) const {
+Result<supervisor::SpawnSpec> Supervised::surroundings(const client::TaskId& id) {
     std::optional<supervisor::SpawnSpec> user;
     int pid = 0;
     {
@@ -503,6 +522,14 @@ Result<supervisor::SpawnSpec> Supervised::surroundings(const client::TaskId& id)
             user = known->second;
         }
     }
+    if (auto kept = kept_spec(client_->guardian_pid(), pid, id.str())) {
+        const std::scoped_lock lock(mutex_);
+        if (pids_.contains(id.str())) {
+            specs_.insert_or_assign(id.str(), *kept);
+        }
+        return std::move(*kept);
+    }
+    // A program that sets its process title has overwritten this environment.
     supervisor::SpawnSpec spec;
     const std::string proc = fmt::format("/proc/{}", pid);
     std::istringstream environment(read_proc(proc + "/environ"));
@@ -563,6 +590,7 @@ Result<std::unique_ptr<client::ExecProcess>> Supervised::exec(
     }
     program.borrowed_cgroups = true;
     program.kill_signal = 0;
+    program.is_kept = false;
     program.cgroup_settings.clear();
     program.stdout_prefix.clear();
     program.stderr_prefix.clear();

@@ -55,9 +55,10 @@ public:
     void signal(const client::TaskId& id, int signal, Ticket ticket);
     void destroy(const client::TaskId& id, Ticket ticket);
     /// What a running task was started with, for programs run beside it: user, environment,
-    /// directory and control groups, of a task found again from what the kernel knows of it.
+    /// directory and control groups. For a task that an earlier agent started, they come from the
+    /// guardian if the spec had `is_kept`, and otherwise from what the kernel knows of it.
     /// Errors: NotFound (it doesn't run).
-    Result<supervisor::SpawnSpec> surroundings(const client::TaskId& id) const;
+    Result<supervisor::SpawnSpec> surroundings(const client::TaskId& id);
     /// Runs `program` (path and argv resolved by the driver) beside the task. Waits for its start.
     Result<std::unique_ptr<client::ExecProcess>> exec(
         const client::TaskId& id,
@@ -98,8 +99,8 @@ public:
     /// Ends the helper processes too, when nobody will come back to them. Waits until they have let
     /// go of the last task's control group, a second at most.
     void end_helpers();
-    /// For a shutdown of the machine: sends tasks their explicit kill signals before the machine
-    /// sends SIGTERM, and waits until they have exited, 80 seconds at most.
+    /// For a shutdown of the machine: if a task has an explicit kill signal, stops all tasks before
+    /// the machine sends SIGTERM, and waits until they have exited, 80 seconds at most.
     void interrupt_tasks();
 
 private:

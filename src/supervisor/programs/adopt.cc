@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/epoll.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -74,6 +75,7 @@ bool Server::write_record(const Task& task) {
     w.number(57, task.owns_cgroups ? 1 : 0);
     w.number(59, task.kill_timeout_ns);
     w.number(68, task.kill_signal);
+    w.number(69, task.has_kept_spec ? 1 : 0);
     if (task.state == Task::State::Exited) {
         task.exit.write(w);
     }
@@ -117,6 +119,18 @@ void Server::hold(const Task& task) {
     if (count > 0) {
         send_hold(guardian_socket_, {1, task.serial}, fds, count);
     }
+}
+
+void Server::keep_spec(Task& task, const SpawnSpec& spec) const {
+    const int fd = memfd_create((kKeptSpecName + std::to_string(task.pid)).c_str(), MFD_CLOEXEC);
+    if (fd < 0) {
+        return;
+    }
+    const std::string bytes = spec.encode();
+    task.has_kept_spec =
+        write(fd, bytes.data(), bytes.size()) == static_cast<ssize_t>(bytes.size()) &&
+        send_hold(guardian_socket_, {1, task.serial | kSpecHold}, &fd, 1);
+    close(fd);
 }
 
 void Server::adopt_all() {
@@ -195,6 +209,9 @@ void Server::adopt(const std::string& file, std::uint64_t serial) {
                 break;
             case 68:
                 task->kill_signal = r.number();
+                break;
+            case 69:
+                task->has_kept_spec = r.number() != 0;
                 break;
             default:
                 break;

@@ -273,6 +273,9 @@ void Server::on_spawn(std::uint64_t connection, std::uint64_t request, const Spa
     task->start_time = start_time_of(child.pid);
     task->started_unix_ns = unix_now_ns();
     task->spawn_waiters.emplace_back(connection, request);
+    if (spec.is_kept) {
+        keep_spec(*task, spec);
+    }
     Task& t = *task;
     by_id_[t.id] = t.serial;
     tasks_[t.serial] = std::move(task);

@@ -16,6 +16,9 @@ namespace nl::supervisor {
 /// The guardian's socket in the supervisor.
 inline constexpr int kGuardianSocket = 3;
 
+/// Added to a task's number, it stands for the task's spec instead of its FIFOs.
+inline constexpr std::uint64_t kSpecHold = 1ULL << 63U;
+
 struct HoldMessage {
     /// 1 hold, 0 let go.
     std::uint64_t hold{};

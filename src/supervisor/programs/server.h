@@ -77,7 +77,9 @@ struct Task {
     ExitInfo exit;
     std::int64_t kill_timeout_ns{};
     std::int64_t kill_signal{};
-    /// It got `kill_signal` because of a shutdown, so its exit code says nothing about its work.
+    /// The guardian holds its spec.
+    bool has_kept_spec{};
+    /// It got a signal because of a shutdown, so its exit code says nothing about its work.
     bool is_interrupted{};
     /// Monotonic; 0: no.
     std::int64_t kill_at_ns{};
@@ -132,7 +134,9 @@ private:
     void pump(Task& task, LogStream& stream, Source source);
     void timers();
     void hurry_shutdown(std::int64_t now);
-    /// Stops the tasks that have a `kill_signal`. Returns true while one of them is running.
+    /// Sends the task its `kill_signal`, or the machine's SIGTERM, unless it is stopping already.
+    void interrupt(Task& task, std::int64_t now);
+    /// Stops all tasks if one has a `kill_signal`. Returns true while one of them is running.
     bool interrupt_tasks(std::int64_t now);
     bool is_idle() const;
     [[noreturn]] static void leave();
@@ -187,6 +191,8 @@ private:
     void add_to_record(const Task& task);
     /// The guardian keeps its pipes open too.
     void hold(const Task& task);
+    /// Gives the guardian a memory file with the spec. Without one, agents fall back to /proc.
+    void keep_spec(Task& task, const SpawnSpec& spec) const;
 
     int guardian_pid_;
     int guardian_socket_;

@@ -185,6 +185,9 @@ void Server::finish(Task& task, ExitInfo exit) {
         task.err.finish();
         send_hold(guardian_socket_, {0, task.serial}, nullptr, 0);
     }
+    if (std::exchange(task.has_kept_spec, false)) {
+        send_hold(guardian_socket_, {0, task.serial | kSpecHold}, nullptr, 0);
+    }
     ++exits_since_compaction_;
     timed_.erase(task.serial);
     task.recheck_at_ns = 0;

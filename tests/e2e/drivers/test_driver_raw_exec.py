@@ -1,8 +1,10 @@
 """raw_exec: the contract of every driver, and nothing left of a task whatever it left behind itself."""
 import os
+import signal
+import subprocess
 
 import pytest
-from driver_support import (contract, ends_while_the_agent_is_away, finished, job, nothing_left, output, purge, refusal, restart, run, running, start_agent,
+from driver_support import (beside, contract, ends_while_the_agent_is_away, finished, job, nothing_left, output, purge, refusal, restart, run, running, start_agent,
                             stop, wait_output)
 from harness import Cluster, until
 
@@ -61,3 +63,19 @@ def test_what_a_task_started_goes_with_it(agent):
     until("the stray process to end", lambda: not os.path.exists(f"/proc/{pid}"))
     purge(agent, name)
     nothing_left(agent, alloc["ID"])
+
+
+def test_a_later_agent_runs_programs_with_what_the_task_was_started_with(agent):
+    """A process title overwrites the environment in /proc. The secret exists only in memory."""
+    script = """cd /; exec perl -e '$0 = "master process"; $| = 1; print "up\\n"; sleep 999'"""
+    secret = {"EmbeddedTmpl": 'TOKEN={{ printf "%s-%s" "only" "rendered" }}', "DestPath": "secrets/env", "Envvars": True}
+    alloc = running(agent, run(agent, job("titled", "raw_exec", sh(script), "service", Templates=[secret])))["ID"]
+    until("the title", lambda: output(agent, alloc) == "up\n")
+    before = beside(agent, alloc, "env | sort; pwd; id")
+    assert "TOKEN=only-rendered" in before[0]
+    os.kill(agent.supervisor(), signal.SIGKILL)
+    restart(agent)
+    assert beside(agent, alloc, "env | sort; pwd; id") == before
+    files = subprocess.run(["grep", "-rlD", "skip", "only-rendered", agent.data_dir], capture_output=True, text=True, check=False).stdout.split()
+    assert [os.path.basename(one) for one in files] == ["env"]
+    purge(agent, "titled")
