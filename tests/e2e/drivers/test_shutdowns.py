@@ -102,6 +102,8 @@ def test_a_shutdown_sends_kill_signals_and_starts_spares_but_a_restart_does_neit
         register(server, "site", EXITS_ON_SIGNALS, "raw_exec", group={"Disconnect": {"Spare": True}})
         slow = f"trap 'touch {tmp_path}/signaled; until test -e {tmp_path}/saved; do sleep 0.1; done; exit 0' USR1; echo up; sleep 1000 & wait"
         register(server, "slow", slow, "raw_exec", "batch", KillSignal="SIGUSR1", KillTimeout=30 * 10**9)
+        plain = f"trap 'touch {tmp_path}/terminated; exit 0' TERM; echo up; sleep 1000 & wait"
+        register(server, "plain", plain, "raw_exec", "batch")
         cluster.start_clients(1)
         server.api().wait("two nodes", "/v1/nodes", lambda nodes: [one["Status"] for one in nodes] == ["ready"] * 2)
         node.terminate()
@@ -113,6 +115,7 @@ def test_a_shutdown_sends_kill_signals_and_starts_spares_but_a_restart_does_neit
         node.popen.terminate()
         server.api().wait_allocs("site", lambda found: [one["ClientStatus"] for one in found] == ["running"] * 2)
         until("the kill signal", (tmp_path / "signaled").exists)
+        until("the other task to be told while the first still runs", (tmp_path / "terminated").exists)
         assert node.alive()
         (tmp_path / "saved").touch()
         node.popen.wait(DEADLINE)
