@@ -51,15 +51,16 @@ std::vector<server::Condition> own_conditions(const Context& c) {
             server::ConditionKind::NoQuorum,
             {.id = "servers",
              .title = "the cluster",
+             // It cannot know whether the others have a leader among themselves.
              .reason = fmt::format(
-                 "server \"{}\" has no leader, so writes and scheduling have stopped{}{}",
+                 "server \"{}\" has no leader{}{}",
                  self->name,
-                 away.empty() ? "" : "; it cannot reach ",
+                 away.empty() ? "" : ", and cannot reach ",
                  fmt::join(away, ", ")
              ),
-             .help = "Start the servers that are down. A majority of them must be able to reach "
-                     "each other. If a majority is lost for good, run on a remaining one: sudo "
-                     "nomad-lite server recover"}
+             .help = "Start the servers that are down, or repair the network between them. Writes "
+                     "and scheduling need a majority that can reach each other. Only if a majority "
+                     "is lost for good, run on a remaining one: sudo nomad-lite server recover"}
         ));
     }
     if (c.cluster.is_disk_full) {

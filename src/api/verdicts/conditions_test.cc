@@ -69,6 +69,31 @@ TEST_F(Conditions, EveryKindIsListedNotifiedRemindedOfAndResolved) {
     }
 }
 
+TEST_F(Conditions, ShortDropsOfALinkDoNotAddUp) {
+    const auto notices_of = [this](server::ConditionKind kind, int down, int up, int times) {
+        const server::Condition condition =
+            server::make_condition(kind, {.id = "it", .reason = "it is away", .help = "Wait."});
+        watch_ = {};
+        std::size_t count = 0;
+        for (int i = 0; i < times; ++i) {
+            rig_.cluster.reported = std::make_shared<std::vector<server::Condition>>(1, condition);
+            count += watch_for(seconds(down), server::ConditionWatch::kInterval).size();
+            rig_.cluster.reported = nullptr;
+            count += watch_for(seconds(up), server::ConditionWatch::kInterval).size();
+        }
+        return count;
+    };
+    using enum server::ConditionKind;
+    for (const server::ConditionKind kind : {NoQuorum, ServerDown}) {
+        EXPECT_EQ(notices_of(kind, 9, 9, 10), 0U);
+        EXPECT_EQ(notices_of(kind, 12, 3, 4), 1U);
+        EXPECT_EQ(notices_of(kind, 9, 6, 10), 1U);
+    }
+    // A server or a service in a crash loop may be up most of the time.
+    EXPECT_EQ(notices_of(ServerDown, 3, 9, 30), 1U);
+    EXPECT_EQ(notices_of(ServiceDown, 3, 9, 10), 1U);
+}
+
 TEST_F(Conditions, AServerReportsItsOwnFullDiskAndMissingLeader) {
     EXPECT_TRUE(own_conditions(rig_.context()).empty());
     rig_.cluster.is_disk_full = true;
@@ -78,6 +103,7 @@ TEST_F(Conditions, AServerReportsItsOwnFullDiskAndMissingLeader) {
     const auto own = own_conditions(rig_.context());
     ASSERT_EQ(own.size(), 2U);
     EXPECT_TRUE(std::ranges::all_of(own, is_own_condition));
+    EXPECT_FALSE(own[0].notice.text.contains("stopped")) << own[0].notice.text;
 }
 
 }  // namespace

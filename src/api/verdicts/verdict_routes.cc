@@ -210,8 +210,7 @@ Result<Look> query_overview(const Context& c, const std::string& ns, Duration ru
             // This makes every other status stale, so all callers see it, without the names.
             subject.id = subject.name = c.cluster.is_leader() ? "leader" : "servers";
             if (condition.kind == server::ConditionKind::NoQuorum) {
-                subject.verdict.reason =
-                    "there is no leader, so writes and scheduling have stopped";
+                subject.verdict.reason = "this server cannot reach a leader";
             }
         }
         subject.verdict = verdicts.shown(std::move(subject.verdict), subject.namespace_);

@@ -14,6 +14,8 @@ namespace {
 constexpr const char* kOpenConditionsItem = "open_outages";
 /// The record is a variable, whose size is limited.
 constexpr std::size_t kSavedConditionsMax = 50;
+/// A server that keeps coming back for so long is reported even if it is up most of the time.
+constexpr Duration kServerFlapsReportedAfter = minutes(5);
 
 Notice resolution_of(const Condition& condition) {
     Notice out = condition.notice;
@@ -33,9 +35,28 @@ bool is_reported_daily(const Condition& condition) {
 
 }  // namespace
 
+/// The gaps in a crash loop count toward the delay. Those between short drops of a link do not.
+bool ConditionWatch::has_outlasted_delay(const Condition& condition, const Watched& watched) {
+    const Duration span = watched.seen - watched.began;
+    if (condition.kind == ConditionKind::NoQuorum) {
+        return watched.balance >= condition.delay;
+    }
+    if (condition.kind == ConditionKind::ServerDown) {
+        return watched.balance >= condition.delay || span >= kServerFlapsReportedAfter;
+    }
+    return span >= condition.delay;
+}
+
 std::optional<Notice> ConditionWatch::observe(
     const Condition& condition, Watched& watched, Instant now, WallTime wall
-) {
+) const {
+    // The intervals in which it ended or returned count for neither side.
+    if (watched.seen >= last_check_) {
+        watched.balance = watched.balance + (now - watched.seen);
+    } else if (last_check_ > watched.seen + kInterval) {
+        const Duration gap = last_check_ - (watched.seen + kInterval);
+        watched.balance = std::max(watched.balance - gap, Duration{});
+    }
     watched.seen = now;
     // A clock that was ahead must not suppress the reminders.
     watched.reported_at = std::min(watched.reported_at, wall);
@@ -62,8 +83,8 @@ std::optional<Notice> ConditionWatch::observe(
     const WallTime since{condition.subject.verdict.since};
     const bool is_old = !since.is_zero() && wall >= since + kReminderInterval &&
                         condition.delay >= kReminderInterval;
-    return is_old || now >= watched.began + condition.delay ? std::optional(report())
-                                                            : std::nullopt;
+    return is_old || has_outlasted_delay(condition, watched) ? std::optional(report())
+                                                             : std::nullopt;
 }
 
 std::vector<Notice> ConditionWatch::check(
@@ -80,6 +101,7 @@ std::vector<Notice> ConditionWatch::check(
             out.push_back(std::move(*notice));
         }
     }
+    last_check_ = now;
     for (auto at = open_.begin(); at != open_.end();) {
         const bool has_ended = now >= at->second.seen + kEndsAfter;
         if (has_ended && at->second.resolution) {

@@ -39,13 +39,17 @@ private:
         std::optional<Notice> resolution{};
         WallTime reported_at{};
         bool is_reported_by_this_leader{};
+        /// The time for which it was open, less the time for which it was not.
+        Duration balance{};
     };
 
-    static std::optional<Notice> observe(
+    std::optional<Notice> observe(
         const Condition& condition, Watched& watched, Instant now, WallTime wall
-    );
+    ) const;
+    static bool has_outlasted_delay(const Condition& condition, const Watched& watched);
 
     std::map<std::string, Watched> open_;
+    Instant last_check_;
 };
 
 }  // namespace nl::server
