@@ -63,6 +63,8 @@ struct Draft {
     std::vector<NodePath> node_paths{};
     std::vector<std::string> missing_paths{};
     std::map<std::string, ServiceSettings> settings{};
+    /// As Project::derivations, for the services' env files.
+    Derivations derivations{};
 
     template <class... Args>
     void note(const Node& node, fmt::format_string<Args...> format, Args&&... args) {

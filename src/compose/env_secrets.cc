@@ -26,6 +26,35 @@ std::string as_item_name(std::string name) {
     return name.empty() || name.front() <= '9' ? "_" + name : name;
 }
 
+/// Returns the variables from which a value was built, also by way of others. `environment` has
+/// those that only the service's env files define.
+std::map<std::string, std::string> sources_of_value(
+    const Draft& draft, const EnvPairs& environment, const EnvPairs::value_type& assignment
+) {
+    std::map<std::string, std::string> out;
+    // Each variable is visited once, so the number of variables bounds the loop.
+    for (EnvPairs open{assignment}; !open.empty();) {
+        const std::string key = open.back().first + "=" + open.back().second;
+        open.pop_back();
+        for (const Derivations* known : {&draft.project.derivations, &draft.derivations}) {
+            const auto used = known->find(key);
+            if (used == known->end()) {
+                continue;
+            }
+            for (const std::string& name : used->second) {
+                const auto own = std::ranges::find(environment, name, &EnvPairs::value_type::first);
+                const std::string value = draft.project.variables(name).value_or(
+                    own == environment.end() ? "" : own->second
+                );
+                if (out.emplace(name, value).second) {
+                    open.emplace_back(name, value);
+                }
+            }
+        }
+    }
+    return out;
+}
+
 /// Records a value, and returns its item. Services may have different values under one name.
 Result<std::string> add_env_item(
     Draft& draft, const Node& service, const std::string& name, const std::string& value
@@ -79,6 +108,8 @@ Result<void> add_env_template(
     const bool is_required = use == ItemUse::Arguments;
     for (const auto& [name, value] : pairs) {
         NL_TRY(const std::string item, add_env_item(draft, service, name, value));
+        std::ranges::find(draft.secrets, item, &Secret::item)
+            ->sources.merge(sources_of_value(draft, pairs, {name, value}));
         data +=
             is_required
                 ? fmt::format("{}={{{{ .{}.Value | toJSON }}}}\n", name, item)

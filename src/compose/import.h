@@ -25,6 +25,8 @@ struct Secret {
     std::optional<std::string> value;
     /// True for an environment variable, as opposed to an entry of `secrets`.
     bool is_environment{};
+    /// The variables from which the value was built, with the values that they had.
+    std::map<std::string, std::string> sources{};
 };
 
 /// Instructions for building a service's image.

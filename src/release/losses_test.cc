@@ -141,5 +141,31 @@ TEST(Release, Gpus) {
     run_scenarios<GpuScenario>("gpus.txt");
 }
 
+TEST(Values, AnItemIsNamedWhileItHasTheOldValueOfItsSource) {
+    LocalValues local{.items = {{"PASSWORD", "leaked"}, {"URL", "db:leaked"}, {"USER", "leaked"}}};
+    local.sources["URL"] = {{"PASSWORD", "leaked"}, {"HOST", "db"}};
+    StringMap stored = plan_values("shop", {}, local, true).value().after;
+    const auto warnings = [&] {
+        return fmt::format("{}", fmt::join(outdated_item_warnings("shop", stored), "\n"));
+    };
+    EXPECT_EQ(warnings(), "");
+    stored["PASSWORD"] = "rotated";
+    EXPECT_TRUE(warnings().ends_with("var set nomad/jobs/shop URL=VALUE")) << warnings();
+    EXPECT_FALSE(warnings().contains("leaked") || warnings().contains("rotated"));
+    stored = plan_values("shop", stored, local, false).value().after;
+    EXPECT_EQ(stored["URL"], "db:leaked");
+    EXPECT_TRUE(warnings().starts_with("URL was built from PASSWORD"));
+
+    local.items["PASSWORD"] = local.sources["URL"]["PASSWORD"] = "rotated";
+    local.items["URL"] = "db:rotated";
+    stored = plan_values("shop", stored, local, false).value().after;
+    EXPECT_EQ(warnings(), "");
+    // No service gets HOST itself, so it is not an item yet.
+    stored["HOST"] = "other";
+    EXPECT_TRUE(warnings().starts_with("URL was built from HOST"));
+    stored["URL"] = "other:rotated";
+    EXPECT_EQ(warnings(), "");
+}
+
 }  // namespace
 }  // namespace nl::release

@@ -7,6 +7,7 @@
 #include "expr/capture_adapter.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <utility>
 
@@ -14,6 +15,9 @@ namespace nl::release {
 namespace {
 
 constexpr std::size_t kValueHashBytes = 8;
+/// The record's entry "ITEM<NAME" has the hash of the value of NAME from which ITEM was built.
+/// Earlier releases take it for an item that no longer exists, and keep it.
+constexpr char kBuiltFrom = '<';
 
 std::string hash_of_value(const std::string& value) {
     return hex_encode(crypto::sha256(value).substr(0, kValueHashBytes));
@@ -99,6 +103,17 @@ Result<ValuePlan> plan_values(
         out.after[name] = value;
         out.stored.push_back(name);
     }
+    std::erase_if(record, [&](const auto& entry) {
+        const std::size_t mark = entry.first.find(kBuiltFrom);
+        return mark != std::string::npos && local.items.contains(entry.first.substr(0, mark));
+    });
+    for (const auto& [item, sources] : local.sources) {
+        for (const auto& [name, value] : sources) {
+            if (name != item && local.items.contains(item)) {
+                record[item + kBuiltFrom + name] = hash_of_value(value);
+            }
+        }
+    }
     if (!conflicts.empty()) {
         return fail(
             ErrorCode::Conflict,
@@ -112,6 +127,40 @@ Result<ValuePlan> plan_values(
     }
     record[compose::kImportedItems] = "";
     out.after[compose::kImportedItems] = write_import_record(record);
+    return out;
+}
+
+std::vector<std::string> outdated_item_warnings(const std::string& job, const StringMap& stored) {
+    const StringMap record = read_import_record(stored);
+    const auto is_as_imported = [&](const std::string& item) {
+        return record.contains(item) && record.at(item) == hash_of_value(stored.at(item));
+    };
+    Map<std::vector<std::string>> outdated;
+    for (const auto& [entry, used] : record) {
+        const std::size_t mark = entry.find(kBuiltFrom);
+        if (mark == std::string::npos) {
+            continue;
+        }
+        const std::string item = entry.substr(0, mark);
+        const std::string name = entry.substr(mark + 1);
+        if (stored.contains(item) && is_as_imported(item) && stored.contains(name) &&
+            !is_as_imported(name) && hash_of_value(stored.at(name)) != used) {
+            outdated[name].push_back(item);
+        }
+    }
+    std::vector<std::string> out;
+    for (const auto& [name, items] : outdated) {
+        out.push_back(fmt::format(
+            "{0} {1} built from {2}, and still {3} its old value. Give {2} the new value in .env "
+            "and deploy, or run: nomad-lite var set nomad/jobs/{4} {5}=VALUE",
+            fmt::join(items, ", "),
+            items.size() == 1 ? "was" : "were",
+            name,
+            items.size() == 1 ? "has" : "have",
+            job,
+            fmt::join(items, "=VALUE ")
+        ));
+    }
     return out;
 }
 

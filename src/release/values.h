@@ -20,6 +20,8 @@ struct LocalValues {
     std::set<std::string> declared{};
     /// The names whose variable is unset or empty, so that a local value is only a default.
     std::set<std::string> defaulted{};
+    /// For each item, the variables from which its value was built, with their values.
+    Map<std::map<std::string, std::string>> sources{};
 };
 
 struct ValuePlan {
@@ -38,6 +40,10 @@ struct ValuePlan {
 Result<ValuePlan> plan_values(
     const std::string& job, const StringMap& stored, const LocalValues& local, bool is_new_job
 );
+
+/// Returns a warning for each name that `var set` has changed, if other items were built from its
+/// earlier value and still have that. It names the commands that update them, and no value.
+std::vector<std::string> outdated_item_warnings(const std::string& job, const StringMap& stored);
 
 /// Returns the items that `deploy` has not imported. They reach every service with an `env_file`.
 std::set<std::string> added_items(const StringMap& stored);

@@ -40,6 +40,9 @@ void print_import_report(
             job
         ));
     }
+    for (const std::string& warning : release::outdated_item_warnings(job, report.after)) {
+        context.ui().warn(warning);
+    }
 }
 
 }  // namespace

@@ -230,11 +230,15 @@ Result<LocalValues> ProjectJobFile::local_values(const std::string& name, Doc jo
             return failure("the file {} of the secret {} does not exist", secret.file, secret.item);
         }
     }
-    return LocalValues{
+    LocalValues out{
         std::move(items),
         std::move(declared),
         project() != nullptr ? project()->result.valueless_variables : std::set<std::string>()
     };
+    for (const compose::Secret& secret : secrets) {
+        out.sources[secret.item] = secret.sources;
+    }
+    return out;
 }
 
 /// Compose's ports listen on every address, so a local proxy would lose the service.

@@ -6,16 +6,20 @@
 #include <fmt/ranges.h>
 
 namespace nl::cli {
+namespace {
+
+constexpr std::string_view kJobVariables = "nomad/jobs/";
+
+}  // namespace
 
 Result<std::string> adopt_unread_items(
     Api& api, const std::string& path, const Value::Map& wanted, Value::Map& items
 ) {
-    constexpr std::string_view kJobs = "nomad/jobs/";
     const auto record = items.find(compose::kImportedItems);
-    if (record == items.end() || !path.starts_with(kJobs)) {
+    if (record == items.end() || !path.starts_with(kJobVariables)) {
         return "";
     }
-    NL_TRY(const Value job, api.find_if_allowed({"job", path.substr(kJobs.size())}));
+    NL_TRY(const Value job, api.find_if_allowed({"job", path.substr(kJobVariables.size())}));
     if (job.is_null()) {
         return "";
     }
@@ -48,6 +52,22 @@ Result<std::string> adopt_unread_items(
                      "To pass {} to the services that expect it, deploy the project again.",
                      fmt::join(names, ", ")
                  );
+}
+
+void warn_of_outdated_items(
+    const Context& context, const std::string& path, const Value::Map& items
+) {
+    if (!path.starts_with(kJobVariables)) {
+        return;
+    }
+    StringMap stored;
+    for (const auto& [name, value] : items) {
+        stored[name] = Doc(value).text();
+    }
+    for (const std::string& warning :
+         release::outdated_item_warnings(path.substr(kJobVariables.size()), stored)) {
+        context.ui().warn(warning);
+    }
 }
 
 }  // namespace nl::cli

@@ -13,4 +13,9 @@ Result<std::string> adopt_unread_items(
     Api& api, const std::string& path, const Value::Map& wanted, Value::Map& items
 );
 
+/// Warns of the `items` that `deploy` has built from an earlier value of another one.
+void warn_of_outdated_items(
+    const Context& context, const std::string& path, const Value::Map& items
+);
+
 }  // namespace nl::cli

@@ -340,6 +340,7 @@ Result<int> change_items(
         // Writing the same items again would still wake every template that reads them.
         if (items == Doc(current)["Items"].map()) {
             context.line("Variable \"{}\" is unchanged", path);
+            warn_of_outdated_items(context, path, items);
             // A pipeline that repeats a failed command must fail again.
             return follow_variable_change(
                 context, api, describe_item_change(context, path, current, items, current)
@@ -357,6 +358,7 @@ Result<int> change_items(
                 path,
                 Doc(*written)["ModifyIndex"].integer()
             );
+            warn_of_outdated_items(context, path, items);
             return follow_variable_change(
                 context, api, describe_item_change(context, path, current, items, *written)
             );

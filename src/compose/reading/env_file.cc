@@ -192,7 +192,9 @@ private:
     }
 
     Result<void> add(const std::string& name, std::string value, int line) {
-        const Lookup here = [this](std::string_view wanted) {
+        std::set<std::string> used;
+        const Lookup here = [&](std::string_view wanted) {
+            used.emplace(wanted);
             auto outside = lookup_(wanted);
             const auto before = latest_.find(wanted);
             return outside || before == latest_.end() ? outside : out_[before->second].value;
@@ -215,7 +217,7 @@ private:
                 file_, line, "the values expand to more than {} MiB", kMaxExpandedBytes >> 20U
             );
         }
-        keep({name, std::move(*filled)});
+        keep({name, std::move(*filled), std::move(used)});
         return {};
     }
 
@@ -236,6 +238,14 @@ private:
 };
 
 }  // namespace
+
+void add_derivations(const std::vector<EnvEntry>& entries, Derivations& to) {
+    for (const EnvEntry& entry : entries) {
+        if (entry.value && !entry.used.empty()) {
+            to[entry.name + "=" + *entry.value].insert(entry.used.begin(), entry.used.end());
+        }
+    }
+}
 
 Result<std::vector<EnvEntry>> read_env_file(
     std::string_view text,

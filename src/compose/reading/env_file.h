@@ -18,7 +18,12 @@ struct EnvEntry {
     /// The variable's value; nullopt for a bare name, which takes its value from the caller's
     /// environment.
     std::optional<std::string> value;
+    /// The variables that were interpolated into the value.
+    std::set<std::string> used{};
 };
+
+/// Adds the entries whose values were interpolated.
+void add_derivations(const std::vector<EnvEntry>& entries, Derivations& to);
 
 /// Parses an env file. Variables resolve through `lookup`, then through earlier lines. `on_unset`
 /// receives the line and name of each entry that uses an unset variable. Errors: InvalidArgument

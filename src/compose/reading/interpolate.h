@@ -6,7 +6,9 @@
 #include "base/error.h"
 
 #include <functional>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -14,6 +16,9 @@ namespace nl::compose {
 
 /// Returns a variable's value, or nullopt if it is not set.
 using Lookup = std::function<std::optional<std::string>(std::string_view name)>;
+
+/// For each assignment "NAME=VALUE" whose value was interpolated, the variables that it used.
+using Derivations = std::map<std::string, std::set<std::string>, std::less<>>;
 
 /// Expands the variables in `text`. An unset variable without a default expands to an empty string
 /// and is reported to `on_unset`. Errors: InvalidArgument (bad syntax), NotFound (a required

@@ -168,8 +168,10 @@ private:
     ) {
         if (node.text.find('$') != std::string::npos) {
             bool has_value = false;
+            std::set<std::string> used;
             const auto recorded = [&](std::string_view name) {
                 node.uses_variable = true;
+                used.emplace(name);
                 auto value = record(name, variables(name));
                 if (value.value_or("").empty()) {
                     project_.valueless_variables.emplace(name);
@@ -192,6 +194,10 @@ private:
             }
             NL_TRY_VOID(count_expansion(text->size(), node.place));
             node.text = std::move(*text);
+            // An entry of a list has no name, and is written as NAME=VALUE.
+            project_.derivations[node.name.empty() ? node.text : node.name + "=" + node.text].merge(
+                used
+            );
             if (has_value) {
                 project_.interpolated_texts.insert(node.text);
             }
@@ -221,7 +227,7 @@ private:
                    world_.inspect(usual) == PathKind::File) {
             paths.push_back(std::move(usual));
         }
-        return with_env_files(outside, paths, world_, notes_);
+        return with_env_files(outside, paths, world_, notes_, project_.derivations);
     }
 
     static std::vector<Node> one_or_many(const Node& node) {
@@ -381,6 +387,7 @@ Result<Project> load_project(const Request& request, const World& world, Notes& 
     }
     out.name = name_of(request, files, settings.variables, absolute(world, directory));
     out.profiles = std::move(settings.profiles);
+    out.derivations = std::move(settings.derivations);
     out.variables = [name = out.name,
                      all = std::move(settings.variables),
                      remembered = request.deploy ? request.deploy->remembered_variable

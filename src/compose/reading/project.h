@@ -37,6 +37,8 @@ struct Project {
     ServiceIndex services;
     /// The variables that the files use, and that are unset or empty.
     std::set<std::string> valueless_variables{};
+    /// Covers the compose files and the env files that supply their variables.
+    Derivations derivations{};
 };
 
 /// Loads and merges the project's files. Errors: NotFound or InvalidArgument, with file and line.

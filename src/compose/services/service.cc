@@ -479,6 +479,7 @@ private:
                 format == "raw" ? read_raw_env_file(text, path)
                                 : read_env_file(text, path, variables, on_unset)
             );
+            add_derivations(entries, draft_.derivations);
             for (const EnvEntry& entry : entries) {
                 if (const auto value = entry.value ? entry.value : variables(entry.name)) {
                     to.put(entry.name, *value);

@@ -91,7 +91,11 @@ void note_unset(Notes& notes, std::string_view path, int line, std::string_view 
 }
 
 Result<Lookup> with_env_files(
-    const Lookup& outside, const std::vector<std::string>& paths, const World& world, Notes& notes
+    const Lookup& outside,
+    const std::vector<std::string>& paths,
+    const World& world,
+    Notes& notes,
+    Derivations& derivations
 ) {
     auto known = std::make_shared<std::map<std::string, std::string, std::less<>>>();
     const Lookup all = [known, outside](std::string_view name) {
@@ -104,6 +108,7 @@ Result<Lookup> with_env_files(
         NL_TRY(const auto entries, read_env_file(text, path, all, [&](int line, auto name) {
                    note_unset(notes, path, line, name);
                }));
+        add_derivations(entries, derivations);
         for (const EnvEntry& entry : entries) {
             if (entry.value) {
                 known->insert_or_assign(entry.name, *entry.value);
@@ -128,11 +133,13 @@ Result<Settings> find_settings(const Request& request, const World& world, Notes
     const auto add_usual = [&](const std::string& directory) -> Result<void> {
         const std::string path = joined_path(world, directory, ".env");
         if (takes_usual && is_file(world, path)) {
-            NL_TRY(out.variables, with_env_files(out.variables, {path}, world, notes));
+            NL_TRY(
+                out.variables, with_env_files(out.variables, {path}, world, notes, out.derivations)
+            );
         }
         return {};
     };
-    NL_TRY(out.variables, with_env_files(out.variables, env_files, world, notes));
+    NL_TRY(out.variables, with_env_files(out.variables, env_files, world, notes, out.derivations));
     const std::string first = out.files.empty() ? "" : parent_directory_of(out.files.front());
     NL_TRY_VOID(add_usual(first));
     if (out.files.empty()) {

@@ -82,6 +82,7 @@ struct Settings {
     std::vector<std::string> profiles;
     /// Looks up the caller's environment first, then the env files.
     Lookup variables;
+    Derivations derivations{};
 };
 
 /// Fills in the defaults of `request`. Errors: NotFound (no compose file), InvalidArgument, or an
@@ -91,7 +92,11 @@ Result<Settings> find_settings(const Request& request, const World& world, Notes
 /// Returns a lookup that tries `outside` first and then the env files in `paths`, where later files
 /// override earlier ones.
 Result<Lookup> with_env_files(
-    const Lookup& outside, const std::vector<std::string>& paths, const World& world, Notes& notes
+    const Lookup& outside,
+    const std::vector<std::string>& paths,
+    const World& world,
+    Notes& notes,
+    Derivations& derivations
 );
 
 /// Adds a note that the env file entry `name` refers to an unset variable.
