@@ -4,6 +4,8 @@
 #include "base/strings.h"
 #include "cli/deploy/deploy_output.h"
 #include "cli/deploy/engine_query.h"
+#include "cli/deploy/release_facts.h"
+#include "cli/deploy/service_additions.h"
 #include "cli/follow/failure.h"
 #include "cli/follow/log_relay.h"
 #include "cli/requests/wait.h"
@@ -250,6 +252,63 @@ Value::Map one_off_job(
     return job;
 }
 
+/// Returns true if the job holds GPUs, and no other job has one on the same nodes.
+Result<bool> is_only_gpu_user(Api& api, Doc job) {
+    const auto holds_gpu = [](Doc alloc) {
+        const std::string status = alloc["ClientStatus"].text();
+        return (status == "running" || status == "pending") &&
+               std::ranges::any_of(
+                   alloc["AllocatedResources"]["Tasks"].map(),
+                   [](const auto& task) {
+                       return std::ranges::any_of(
+                           Doc(task.second)["Devices"].list(),
+                           [](Doc device) { return device["Type"].text() == "gpu"; }
+                       );
+                   }
+               );
+    };
+    NL_TRY(const Value own, api.get({"job", job["ID"].text(), "allocations"}));
+    std::set<std::string> nodes;
+    for (const Doc alloc : Doc(own).list()) {
+        if (alloc["DesiredStatus"].text() == "run") {
+            nodes.insert(alloc["NodeID"].text());
+        }
+    }
+    bool holds_any = false;
+    for (const std::string& node : nodes) {
+        NL_TRY(const Value allocs, api.find_if_allowed({"node", node, "allocations"}));
+        for (const Doc alloc : Doc(allocs).list()) {
+            const bool is_own = alloc["JobID"].text() == job["ID"].text() &&
+                                alloc["Namespace"].text() == job["Namespace"].text();
+            if (holds_gpu(alloc) && !is_own) {
+                return false;
+            }
+            holds_any = holds_any || holds_gpu(alloc);
+        }
+    }
+    return holds_any;
+}
+
+/// Drops a GPU that the one-off `job` has only for `runtime: nvidia`, if its parent holds them all.
+/// The command would otherwise wait for its own service to end.
+Result<void> drop_unavailable_gpu(
+    const Context& context, Api& api, Doc parent, Doc source_task, Value& job
+) {
+    NL_TRY(const bool is_optional, has_added_gpu(api, parent, source_task));
+    if (!is_optional) {
+        return {};
+    }
+    NL_TRY(const bool fits, devices_fit(api, job));
+    NL_TRY(const bool is_held_by_parent, fits ? false : is_only_gpu_user(api, parent));
+    if (is_held_by_parent) {
+        member_object(*mutable_tasks(job).at(0), "Resources").erase("Devices");
+        context.ui().warn(fmt::format(
+            "The command runs without a GPU, because job {} holds them all.", parent["ID"].text()
+        ));
+    }
+    return {};
+}
+
 class OneOffRun {
 public:
     /// `output` receives the task's standard output.
@@ -275,12 +334,10 @@ public:
             "cannot find the node with the job's volumes"
         );
         NL_TRY(const std::string network, join_tasks_network(parent["ID"].text(), source));
+        Value job = one_off_job(parent, source, id_, node_, network, argv);
+        NL_TRY_VOID(drop_unavailable_gpu(context_, api_, parent, source.task, job));
         NL_TRY_VOID_OR(
-            api_.put(
-                {"jobs"},
-                {{"parent", parent["ID"].text()}},
-                Value::Map{{"Job", one_off_job(parent, source, id_, node_, network, argv)}}
-            ),
+            api_.put({"jobs"}, {{"parent", parent["ID"].text()}}, Value::Map{{"Job", job}}),
             "failed to register the job {}",
             id_
         );

@@ -3,6 +3,7 @@
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/provenance.h"
 #include "cli/deploy/release_facts.h"
+#include "hcl/syntax/parser.h"
 #include "release/gpus.h"
 #include "release/values.h"
 
@@ -62,6 +63,21 @@ Value with_gpus(Value job, const ComposeProject& project, const std::set<std::st
         }
     }
     return job;
+}
+
+/// Returns the blocks of that type directly inside the `parents`.
+std::vector<const hcl::Block*> nested_blocks(
+    const std::vector<const hcl::Block*>& parents, std::string_view type
+) {
+    std::vector<const hcl::Block*> out;
+    for (const hcl::Block* parent : parents) {
+        for (const hcl::Block& block : parent->body->blocks) {
+            if (block.type == type) {
+                out.push_back(&block);
+            }
+        }
+    }
+    return out;
 }
 
 }  // namespace
@@ -129,6 +145,27 @@ Result<std::vector<std::string>> add_free_gpus(
     NL_TRY(release::GpuPlan plan, release::plan_gpus(std::move(facts)));
     job = with_gpus(std::move(job), project, plan.granted);
     return std::move(plan.warnings);
+}
+
+Result<bool> has_added_gpu(Api& api, Doc job, Doc task) {
+    if (task["Config"]["runtime"].text() != "nvidia" || !reserves_device(task)) {
+        return false;
+    }
+    NL_TRY(const std::string source, registered_source(api, job));
+    hcl::Diagnostics diagnostics;
+    const hcl::Body file = hcl::parse_document(source, 0, {}, diagnostics);
+    std::vector<const hcl::Block*> top;
+    for (const hcl::Block& block : file.blocks) {
+        top.push_back(&block);
+    }
+    auto tasks = nested_blocks(nested_blocks(top, "group"), "task");
+    std::erase_if(tasks, [&](const hcl::Block* one) {
+        return one->labels != std::vector{task["Name"].text()};
+    });
+    const auto resources = nested_blocks(tasks, "resources");
+    return !tasks.empty() && nested_blocks(tasks, "dynamic").empty() &&
+           nested_blocks(resources, "device").empty() &&
+           nested_blocks(resources, "dynamic").empty();
 }
 
 void keep_service_additions(Value& job, Doc registered) {

@@ -22,4 +22,8 @@ Result<std::vector<std::string>> add_free_gpus(
 /// Takes both from the registered job, for a checkout that cannot convert the project.
 void keep_service_additions(Value& job, Doc registered);
 
+/// Returns true if a task of the registered `job` has its GPU only because of `runtime: nvidia`,
+/// and the job file reserves none for it.
+Result<bool> has_added_gpu(Api& api, Doc job, Doc task);
+
 }  // namespace nl::cli
