@@ -212,6 +212,8 @@ TEST_F(ImageUserTest, NamesAreTheImages) {
     EXPECT_EQ(user->home, "/srv");
     EXPECT_THAT(user->groups, testing::ElementsAre(34U, 40U));
     EXPECT_EQ(find("")->uid, 0U);
+    EXPECT_EQ(find(":")->uid, 0U);
+    EXPECT_EQ(find(":logs")->gid, 40U);
     EXPECT_EQ(find("33")->gid, 34U);
     EXPECT_EQ(find("99")->uid, 99U);
     EXPECT_EQ(find("99")->gid, 0U);

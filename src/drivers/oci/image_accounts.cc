@@ -35,7 +35,7 @@ Result<TaskUser> resolve_image_user(
     const std::string& text, const std::string& passwd, const std::string& groups
 ) {
     const std::size_t colon = text.find(':');
-    const std::string user = text.empty() ? "0" : text.substr(0, colon);
+    const std::string user = text.empty() || colon == 0 ? "0" : text.substr(0, colon);
     const std::string group = colon == std::string::npos ? "" : text.substr(colon + 1);
     TaskUser out{.name = user, .groups = {}};
     const auto uid = id_number(user);
