@@ -1,5 +1,6 @@
 #include "cli/help.h"
 
+#include "base/check.h"
 #include "base/strings.h"
 
 #include <fmt/format.h>
@@ -44,6 +45,44 @@ constexpr auto kHelpSections = std::to_array<HelpSection>({
     {"job", "Other commands", ""},
     {"cluster", "Subcommands", ""},
     {"cluster", "For the gRPC batch queue", "drain transfer-leader"},
+});
+
+constexpr std::string_view kCommonTasks = R"(
+To run a script:            nomad-lite job submit -here -wait -- python3 fit.py
+To read a job's logs:       nomad-lite job logs JOB
+To give a job a secret:     nomad-lite var set nomad/jobs/JOB NAME=VALUE
+To make a backup:           nomad-lite cluster backup
+)";
+
+struct FlagSection {
+    std::string_view command;
+    std::string_view title;
+    /// Separated by spaces. Each is a flag's name, or NAME=WHAT to say what its value is.
+    std::string_view flags;
+};
+
+// Commands with many flags begin with their examples. Flags that are not listed here come last.
+constexpr auto kFlagSections = std::to_array<FlagSection>({
+    {"job submit",
+     "Where it runs",
+     "here node=name upload=directory image=name driver=name env=name[=value]"},
+    {"job submit", "Many inputs", "each=pattern each-line=file max-parallel retries"},
+    {"job submit", "Limits of each item", "cpus=number memory=size time gpus disk=size"},
+    {"job submit", "Results", "wait collect=pattern to=directory"},
+    {"job submit", "Earlier jobs", "attach=job resume=job"},
+    {"deploy",
+     "The application, for a generated job file",
+     "host=host name=name port health=path schedule=cron command=command release=command "
+     "with=database volume=directory static=directory"},
+    {"deploy",
+     "A Compose project, for a generated job file",
+     "compose f=file profile=name env-file=file spread"},
+    {"deploy",
+     "The image",
+     "dockerfile=file build-arg=name[=value] build-secret=secret no-build image=name "
+     "local-image=name"},
+    {"deploy", "Previews", "preview=name ttl"},
+    {"deploy", "The deployment", "file=file replace output detach hook=directory"},
 });
 
 constexpr auto kGroups = std::to_array<std::pair<std::string_view, std::string_view>>({
@@ -105,8 +144,8 @@ constexpr auto kGroups = std::to_array<std::pair<std::string_view, std::string_v
     {"tls ca", "Create and inspect certificate authorities"},
     {"tls cert", "Create and inspect certificates"},
     {"user", "Give people and pipelines access to the cluster"},
-    {"var", "Work with variables"},
-    {"volume", "Work with volumes"},
+    {"var", "Store secrets and other variables"},
+    {"volume", "Create, move, back up and restore volumes"},
     {"volume claim", "Work with claims to sticky host volumes"},
     {"volume snapshot", "Work with snapshots of CSI volumes"},
 });
@@ -157,19 +196,20 @@ std::string filled(std::string_view text) {
     return out;
 }
 
-std::string flag_help(const std::vector<FlagSpec>& flags) {
+/// `what` names the value of a text flag.
+std::string flag_help(const std::vector<FlagSpec>& flags, std::string_view what = "value") {
     std::string out;
     for (const FlagSpec& spec : flags) {
         if (spec.hidden) {
             continue;
         }
-        std::string_view value;
+        std::string value;
         switch (spec.kind) {
             case FlagKind::Bool:
                 break;
             case FlagKind::Text:
             case FlagKind::List:
-                value = "=<value>";
+                value = fmt::format("=<{}>", what);
                 break;
             case FlagKind::Integer:
                 value = "=<number>";
@@ -190,6 +230,29 @@ std::string flag_help(const std::vector<FlagSpec>& flags) {
         out += fmt::format(
             "\n  -{}{}{}\n{}", spec.name, value, alias, indented(wrapped(text, kHelpWidth), "    ")
         );
+    }
+    return out;
+}
+
+std::string own_flag_help(const Command& command) {
+    std::string out;
+    std::vector<FlagSpec> others = command.flags;
+    for (const FlagSection& section : kFlagSections) {
+        if (section.command != command.path) {
+            continue;
+        }
+        out += fmt::format("\n{}:\n", section.title);
+        for (const std::string_view word : strings::split(section.flags, " ")) {
+            const auto parts = strings::split(word, "=", 2);
+            const auto flag = std::ranges::find(others, parts.front(), &FlagSpec::name);
+            NL_ASSERT(flag != others.end());
+            out += flag_help({*flag}, parts.back());
+            others.erase(flag);
+        }
+    }
+    if (!others.empty()) {
+        out +=
+            fmt::format("\n{}:\n{}", out.empty() ? "Options" : "Other options", flag_help(others));
     }
     return out;
 }
@@ -237,14 +300,19 @@ std::string with_program_name(std::string text, std::string_view program) {
 }
 
 std::string description(const Command& command) {
-    std::string out = command.help;
+    std::string examples;
     if (!command.examples.empty()) {
-        out += command.examples.size() == 1 ? "\n\nExample:\n" : "\n\nExamples:\n";
+        examples = command.examples.size() == 1 ? "Example:\n" : "Examples:\n";
     }
     for (const std::string& example : command.examples) {
-        out += "\n  $ nomad-lite " + example;
+        examples += "\n  $ nomad-lite " + example;
     }
-    return out;
+    if (examples.empty()) {
+        return command.help;
+    }
+    const bool has_many_flags =
+        std::ranges::count(kFlagSections, command.path, &FlagSection::command) > 0;
+    return has_many_flags ? examples + "\n\n" + command.help : command.help + "\n\n" + examples;
 }
 
 std::string command_help(const Command& command, std::string_view program) {
@@ -261,9 +329,7 @@ std::string command_help(const Command& command, std::string_view program) {
     out += '\n';
     out += indented(filled(with_program_name(description(command), program)), "  ");
     const auto& general = general_flags(command.family);
-    if (!command.flags.empty()) {
-        out += fmt::format("\nOptions:\n{}", flag_help(command.flags));
-    }
+    out += own_flag_help(command);
     if (!general.empty()) {
         out += fmt::format("\nGeneral options:\n{}", flag_help(general));
     }
@@ -317,6 +383,9 @@ std::string group_help(const Registry& registry, std::string_view path, std::str
         for (const std::string_view word : strings::split(section.words, " ")) {
             add(std::string(word));
         }
+    }
+    if (path.empty()) {
+        out += with_program_name(std::string(kCommonTasks), program);
     }
     out += fmt::format(
         "\nFor help on a command, run: {} {}<{}> -help\n",

@@ -71,7 +71,9 @@ void add_deploy_commands(Registry& registry) {
             "it first writes a starter Dockerfile.\n"
             "The first run writes a job file. Later runs keep it up to date and add their flags to "
             "it,\n"
-            "until you edit it. Each run builds or packs an image, uploads the missing layers and "
+            "until you edit it. The flags that describe the application or its Compose project "
+            "apply only to such a generated job file. Each run builds or packs an image, uploads "
+            "the missing layers and "
             "waits\n"
             "until the new version is healthy. Progress goes to standard error, and the URL "
             "to\nstandard output.\n\n"
@@ -85,34 +87,23 @@ void add_deploy_commands(Registry& registry) {
             "placed."
         )
         .example("deploy -host www.example.org")
+        .example("deploy -f compose.yaml -f compose.production.yaml")
         .example("deploy -schedule \"30 3 * * *\" -command \"python3 report.py\"")
         .example("deploy -with postgres -release \"npm run migrate\"")
         .example("deploy -preview")
         .example("deploy -hook shop.git")
-        .list_flag(
-            "host",
-            "A host name for a generated job file. Defaults to NAME under the cluster's domain."
-        )
+        .list_flag("host", "A host name. Defaults to NAME under the cluster's domain.")
         .text_flag("name", "The job name for a new job file. Defaults to the directory's name.")
         .integer_flag(
-            "port",
-            "The application's port for a generated job file, instead of EXPOSE or $PORT; 0 means "
-            "no "
-            "port."
+            "port", "The application's port, instead of EXPOSE or $PORT; 0 means no port."
         )
-        .text_flag("health", "The health check path for a generated job file.", "/")
-        .text_flag("schedule", "The cron schedule for a generated job file, in UTC.")
-        .text_flag("command", "The command for a generated job file.")
-        .text_flag(
-            "release", "The command to run once before each new version, for a generated job file."
-        )
-        .list_flag("with", "A database for a generated job file: postgres or redis.")
-        .list_flag(
-            "volume", "A directory whose data outlives each version, for a generated job file."
-        )
-        .text_flag(
-            "static", "The subdirectory to serve without building it, for a generated job file."
-        )
+        .text_flag("health", "The health check path.", "/")
+        .text_flag("schedule", "The cron schedule, in UTC.")
+        .text_flag("command", "The command that starts the application.")
+        .text_flag("release", "The command to run once before each new version.")
+        .list_flag("with", "A database to add: postgres or redis.")
+        .list_flag("volume", "A directory whose data outlives each version.")
+        .text_flag("static", "The subdirectory to serve without building it.")
         .text_flag("dockerfile", "The Dockerfile's path, relative to the directory.")
         .list_flag(
             "build-arg",
@@ -124,14 +115,10 @@ void add_deploy_commands(Registry& registry) {
         .bool_flag("replace", "Replace a job of the same name that another project deployed.")
         .text_flag("file", "The job file. Defaults to the directory's only *.nomad.hcl.")
         .bool_flag("compose", "Use the compose file even if there is also a Dockerfile.")
-        .list_flag(
-            "f", "A compose file, for a generated job file. Later files override earlier ones."
-        )
-        .list_flag("profile", "A profile of the compose project, for a generated job file.")
-        .list_flag(
-            "env-file", "A file of variables to use instead of .env, for a generated job file."
-        )
-        .bool_flag("spread", "Let each compose service run on any node, for a generated job file.")
+        .list_flag("f", "A compose file. Later files override earlier ones.")
+        .list_flag("profile", "A profile of the compose project.")
+        .list_flag("env-file", "A file of variables to use instead of .env.")
+        .bool_flag("spread", "Let each compose service run on any node.")
         .flag(
             {.name = "preview",
              .kind = FlagKind::Text,
