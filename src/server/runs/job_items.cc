@@ -215,7 +215,7 @@ private:
 
     void add_alloc(const state::AllocView& alloc) {
         ItemAttempts* item = find(alloc.task_group(), alloc.name_index());
-        if (item == nullptr) {
+        if (item == nullptr || state::was_requeued(alloc)) {
             return;
         }
         if (!alloc.client_terminal()) {

@@ -5,6 +5,7 @@
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
 #include "state/apply/item_records.h"
+#include "state/apply/node_faults.h"
 #include "state/apply/stop_proofs.h"
 #include "state/commands/deployment.h"
 #include "state/queries/replacements.h"
@@ -243,6 +244,7 @@ Result<void> apply(Applying& a, const AllocClientUpdate& command) {
     std::set<Uuid> released;
     for (const model::AllocStatus& report : command.reports) {
         if (const AllocRow* old = a.alloc(report.alloc_id)) {
+            record_node_fault(a, AllocView(*old), report);
             take_report(a, report, *old, released);
         }
     }

@@ -189,6 +189,7 @@ Index store_version(Applying& a, const std::shared_ptr<const Job>& known, JobReg
     // An array's pause belongs to its run, while a parent's also holds for later versions.
     const bool is_parent = job.periodic || (job.parameterized_job && !job.dispatched);
     model::JobSummary& summary = a.make_summary(job);
+    summary.node_faults.clear();
     summary.paused = summary.paused && (is_parent || feature_level(a.tables()) < kItemRecordsLevel);
     const std::shared_ptr<const Job> stored = a.put_job(std::move(job));
     a.put_job_version(stored);

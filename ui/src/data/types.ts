@@ -290,6 +290,7 @@ export interface AllocUsage {
 export interface AllocatedCpuResources {
   CpuShares: number;
   ReservedCores: number[] | null;
+  ItemCores: ItemCores | null;
 }
 
 export interface AllocatedDeviceResource {
@@ -1056,6 +1057,13 @@ export interface HostVolumeStub {
   ModifyTime: number;
 }
 
+export interface ItemCores {
+  Cores: number[] | null;
+  Millicores: number;
+  CPUShares: number;
+  Weight: number;
+}
+
 export interface Job {
   Stop: boolean;
   Region: string;
@@ -1321,6 +1329,7 @@ export interface JobSummary {
   CreateIndex: number;
   ModifyIndex: number;
   Paused: boolean;
+  NodeFaults: NodeFault[] | null;
 }
 
 export interface JobUIConfig {
@@ -1545,6 +1554,15 @@ export interface NodeEvent {
   Details: Record<string, string> | null;
   Timestamp: string | null;
   CreateIndex: number;
+}
+
+export interface NodeFault {
+  NodeID: string;
+  NodeName: string;
+  Reason: string;
+  FirstTime: string | null;
+  LastTime: string | null;
+  RetryTime: string | null;
 }
 
 export interface NodeListStub {
@@ -1977,6 +1995,7 @@ export interface Resources {
   Devices: RequestedDevice[] | null;
   NUMA: NUMA | null;
   SecretsMB: number;
+  Millicores: number;
 }
 
 export interface RestartPolicy {
