@@ -5,10 +5,12 @@
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
 
+#include <mntent.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
 
 namespace nl::cli {
 namespace {
@@ -65,6 +67,30 @@ std::string own_resource_limits() {
     return out;
 }
 
+/// Returns the highest directory above `directory` that is in the same mount and on the same
+/// device.
+std::string top_of_file_system(const std::string& directory) {
+    std::error_code error;
+    std::filesystem::path top = std::filesystem::canonical(directory, error);
+    std::vector<std::string> mount_points;
+    if (FILE* mounts = ::setmntent("/proc/self/mounts", "re")) {
+        std::array<char, BUFSIZ> buffer{};
+        for (mntent mount{}; ::getmntent_r(mounts, &mount, buffer.data(), BUFSIZ) != nullptr;) {
+            mount_points.emplace_back(mount.mnt_dir);
+        }
+        ::endmntent(mounts);
+    }
+    const auto device_of = [](const std::filesystem::path& path) {
+        struct stat file{};
+        return ::stat(path.c_str(), &file) == 0 ? file.st_dev : 0;
+    };
+    while (top.has_relative_path() && std::ranges::count(mount_points, top.string()) == 0 &&
+           device_of(top.parent_path()) == device_of(top)) {
+        top = top.parent_path();
+    }
+    return top.string();
+}
+
 Value here_task(const Context& context, const SubmittedFiles& files, const std::string& origin) {
     const mode_t mask = ::umask(S_IRWXG | S_IRWXO);
     ::umask(mask);
@@ -73,7 +99,12 @@ Value here_task(const Context& context, const SubmittedFiles& files, const std::
     config["uid"] = std::to_string(::geteuid());
     config["directory"] = files.directory;
     config["origin"] = origin;
-    config["directory_identity"] = fmt::format("{} {}", identity.inode, identity.disk);
+    config["directory_identity"] = fmt::format(
+        "{} {} on {}",
+        identity.inode,
+        identity.disk,
+        io::FileSystemIdentity::at(top_of_file_system(files.directory)).str()
+    );
     config["umask"] = std::to_string(mask);
     config["rlimits"] = own_resource_limits();
     return Value::Map{

@@ -5,12 +5,14 @@
 #include "cli/deploy/deploy_output.h"
 #include "cli/follow/failure.h"
 #include "cli/follow/log_relay.h"
+#include "cli/output/node_faults.h"
 #include "cli/output/one_line.h"
 #include "cli/output/tables.h"
 #include "cli/requests/connection.h"
 #include "cli/submit/item_watcher.h"
 #include "cli/submit/progress_bar.h"
 #include "cli/submit/result_collector.h"
+#include "model/runs/node_faults.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
 
@@ -114,15 +116,23 @@ private:
             !group_["Disconnect"]["Replace"].is_null() && !group_["Disconnect"]["Replace"].flag();
         if (waits_for_node && context_.env().now() >= nodes_checked_ + kNodeCheckInterval) {
             nodes_checked_ = context_.env().now();
-            report_unreachable_nodes();
+            const Value summary = api_.get_for_display({"job", id_, "summary"});
+            report_unreachable_nodes(summary);
+            report_faulty_nodes(summary);
         }
         return watcher_.next();
     }
 
-    void report_unreachable_nodes() {
-        const Value summary = api_.get_for_display({"job", id_, "summary"});
-        const std::int64_t count =
-            Doc(summary)["Summary"][group_["Name"].text()]["Unknown"].integer();
+    void report_faulty_nodes(Doc summary) {
+        for (const std::string& line : describe_node_faults(summary, context_.env().now())) {
+            if (reported_faults_.insert(line).second) {
+                note(line);
+            }
+        }
+    }
+
+    void report_unreachable_nodes(Doc summary) {
+        const std::int64_t count = summary["Summary"][group_["Name"].text()]["Unknown"].integer();
         if (std::exchange(unreachable_, count) >= count) {
             return;
         }
@@ -297,6 +307,9 @@ private:
             }
             const std::string status = alloc["ClientStatus"].text();
             const Doc task = alloc["TaskStates"][task_];
+            if (alloc["ClientDescription"].text() == model::kRequeuedDescription) {
+                continue;
+            }
             if (status == "lost") {
                 relay_.reset();
                 relayed_.insert(id);
@@ -351,7 +364,7 @@ private:
     std::string reason_of(Doc item, bool reads_events) {
         const std::string outcome = item["Outcome"].text();
         if (outcome == "out of memory") {
-            return fmt::format("out of memory (limit {} MiB)", item["MemoryMB"].integer());
+            return fmt::format("out of memory (limit {} MiB)", memory_limit_mb(item));
         }
         if (outcome == "timed out") {
             return fmt::format("timed out after {}", short_duration(time_limit()));
@@ -375,6 +388,12 @@ private:
         );
     }
 
+    /// An item's record has only its reservation.
+    std::int64_t memory_limit_mb(Doc item) const {
+        const Doc resources = group_["Tasks"].at(0)["Resources"];
+        return std::max(item["MemoryMB"].integer(), resources["MemoryMaxMB"].integer());
+    }
+
     Duration time_limit() const { return {group_["MaxRunDuration"].integer()}; }
 
     /// Returns the flags that double each limit that an item has reached.
@@ -383,7 +402,7 @@ private:
         std::string time;
         for (const Doc item : items) {
             if (item["Outcome"].text() == "out of memory") {
-                memory = fmt::format(" -memory {}M", item["MemoryMB"].integer() * 2);
+                memory = fmt::format(" -memory {}M", memory_limit_mb(item) * 2);
             } else if (item["Outcome"].text() == "timed out" && time_limit().ns > 0) {
                 time = " -time " + short_duration(time_limit() * 2);
             }
@@ -408,6 +427,7 @@ private:
     bool lacks_output_{};
     WallTime nodes_checked_{context_.env().now()};
     std::int64_t unreachable_{};
+    std::set<std::string> reported_faults_;
 };
 
 }  // namespace

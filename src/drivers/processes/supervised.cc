@@ -232,7 +232,12 @@ void Supervised::start(
     if (spec.owned_cgroups.empty() && !spec.borrowed_cgroups) {
         // The driver's own settings need the controllers that these enable.
         const auto own = std::exchange(spec.cgroup_settings, {});
-        add_cgroup(cgroups_, task, cores_for(task), spec);
+        if (task.item_weight > 0) {
+            const std::string cores = fmt::format("{}", fmt::join(task.cores, ","));
+            add_cgroup(item_cgroups(cgroups_), task, cores, spec);
+        } else {
+            add_cgroup(cgroups_, task, cores_for(task), spec);
+        }
         spec.cgroup_settings.insert(spec.cgroup_settings.end(), own.begin(), own.end());
     }
     {
@@ -443,7 +448,8 @@ Result<model::TaskResourceUsage> Supervised::usage(const client::TaskId& id) {
         }
         pid = at->second;
     }
-    return sampler_.sample(id.str(), pid, procs_file(cgroups_, id), options_.core_mhz);
+    const std::string processes = procs_file(cgroups_of_instance(cgroups_, id), id);
+    return sampler_.sample(id.str(), pid, processes, options_.core_mhz);
 }
 
 void Supervised::destroy_all_but(std::set<std::string> known) {
@@ -570,7 +576,7 @@ Result<supervisor::SpawnSpec> Supervised::surroundings(const client::TaskId& id)
     }
     client::TaskSpec named;
     named.id = id;
-    add_cgroup(cgroups_, named, cgroups_.cores, spec);
+    add_cgroup(cgroups_of_instance(cgroups_, id), named, cgroups_.cores, spec);
     // One that an earlier version started may have fewer groups.
     std::erase_if(spec.cgroups, [&](const std::string& folder) {
         return !std::filesystem::exists(folder, error);

@@ -4,6 +4,7 @@
 #include "drivers/programs/process_family.h"
 #include "io/directory_identity.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <grp.h>
 #include <linux/capability.h>
@@ -17,6 +18,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
@@ -27,7 +29,6 @@ namespace nl::launcher {
 namespace {
 
 /// The exit codes of `env` and of shells.
-constexpr int kExitNotStarted = 125;
 constexpr int kExitNotExecutable = 126;
 constexpr int kExitNotFound = 127;
 
@@ -138,12 +139,66 @@ void limit_process() {
     }
 }
 
-void enter_directory() {
+bool is_working_directory_empty() {
+    constexpr int kEntriesOfEmptyDirectory = 2;
+    DIR* directory = opendir(".");
+    if (directory == nullptr) {
+        return false;
+    }
+    int entries = 0;
+    while (entries <= kEntriesOfEmptyDirectory && readdir(directory) != nullptr) {
+        ++entries;
+    }
+    closedir(directory);
+    return entries <= kEntriesOfEmptyDirectory;
+}
+
+/// If the node's mounts are the cause of a failure, writes the reason to `fault_pipe`.
+void enter_directory(int fault_pipe) {
     const char* directory = setting(kDirectory);
-    require(chdir(directory) == 0, "enter", directory);
-    const auto origin = parse_numbers(setting(kDirectoryIdentity));
-    if (origin.size() == 2 && !io::DirectoryIdentity::of(".").matches({origin[0], origin[1]})) {
-        give_up("use", directory, "it is not shared with the submitter's machine", kExitNotStarted);
+    const char* identity = setting(kDirectoryIdentity);
+    const bool is_origin = *setting(kIsOrigin) != '\0';
+    const auto lacks_file_system = [&] {
+        const char* recorded = std::strstr(identity, " on ");
+        return recorded != nullptr
+                   ? !io::FileSystemIdentity::parse(recorded + 4).holds(directory, is_origin)
+                   : !is_origin;
+    };
+    const auto refuse = [&](const char* action, const char* reason, bool is_fault) {
+        if (is_fault) {
+            dprintf(
+                fault_pipe, "node %s lacks the file system of %s", setting(kNodeName), directory
+            );
+        }
+        give_up(action, directory, reason, kExitNotStarted);
+    };
+    if (chdir(directory) != 0) {
+        const int error = errno;
+        refuse("enter", std::strerror(error), lacks_file_system());
+    }
+    const auto submitted = parse_numbers(identity);
+    if (submitted.size() != 2) {
+        return;
+    }
+    const auto found = io::DirectoryIdentity::of(".");
+    if (!is_origin && !found.matches({submitted[0], submitted[1]})) {
+        refuse("use", "it is not shared with the submitter's machine", lacks_file_system());
+    }
+    // A directory that has files may have been moved to another disk on purpose.
+    if (found.inode != submitted[0] && lacks_file_system() && is_working_directory_empty()) {
+        refuse("use", "its file system is not mounted", true);
+    }
+}
+
+/// Only this process may write to the allocation's directory.
+void record_fault(int fault_pipe) {
+    std::array<char, PIPE_BUF> reason{};
+    const ssize_t size = read(fault_pipe, reason.data(), reason.size());
+    const int fd =
+        size > 0 ? open(setting(kFaultMark), O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR) : -1;
+    if (fd >= 0) {
+        dprintf(fd, "%.*s", static_cast<int>(size), reason.data());
+        close(fd);
     }
 }
 
@@ -165,11 +220,11 @@ void report_killed(const std::string& names, bool has_succeeded) {
 
 }  // namespace
 
-void enter(char** command) {
+void enter(char** command, int fault_pipe) {
     become_submitter();
     // From here on, the submitter's input has only the submitter's rights.
     umask(static_cast<mode_t>(std::strtoul(setting(kUmask), nullptr, 10)));
-    enter_directory();
+    enter_directory(fault_pipe);
     std::vector<char*> variables = entries_after(kUserVariable);
     variables.push_back(nullptr);
     limit_process();
@@ -187,17 +242,21 @@ int launch(char** command, long (*count_oom_kills)(const char* path)) {
     sigset_t all;
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, nullptr);
+    // Unlike an exit code, the command itself cannot use this pipe.
+    std::array<int, 2> fault_pipe{};
+    require(pipe2(fault_pipe.data(), O_CLOEXEC | O_NONBLOCK) == 0, "start", command[0]);
     const pid_t child = fork();
     require(child >= 0, "start", command[0]);
     // Both processes do this, so that the group exists before either continues.
     setpgid(child, 0);
     if (child == 0) {
         sigprocmask(SIG_UNBLOCK, &all, nullptr);
-        enter(command);
+        enter(command, fault_pipe[1]);
     }
     const auto is_out_of_memory = [&] { return count_oom_kills(setting(kOomEvents)) > 0; };
     const std::chrono::milliseconds grace_period{std::strtoll(setting(kGracePeriod), nullptr, 10)};
     const FamilyEnd end = supervise_family(child, grace_period, is_out_of_memory);
+    record_fault(fault_pipe[0]);
     if (end.is_out_of_memory) {
         mknod(setting(kOomMark), S_IFREG | S_IRUSR, 0);
         return W_EXITCODE(0, SIGKILL);

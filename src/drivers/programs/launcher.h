@@ -8,6 +8,9 @@
 
 namespace nl::launcher {
 
+/// The exit code of `env` if it could not run its command.
+inline constexpr int kExitNotStarted = 125;
+
 /// Precedes each of the submitter's variables, so that none has an effect on the launcher.
 inline constexpr std::string_view kUserVariable = "+";
 
@@ -19,8 +22,13 @@ inline constexpr const char* kGroups = "NL_GROUPS";
 /// The group that the submitter has switched to. It becomes the primary one if it is in kGroups.
 inline constexpr const char* kCurrentGroup = "NL_CURRENT_GROUP";
 inline constexpr const char* kDirectory = "NL_DIRECTORY";
-/// Set on other nodes than the submitter's: the directory's io::DirectoryIdentity there.
+/// The directory's io::DirectoryIdentity on the submitter's node, as two numbers. " on " and its
+/// io::FileSystemIdentity may follow, which launchers of earlier releases ignore.
 inline constexpr const char* kDirectoryIdentity = "NL_DIRECTORY_IDENTITY";
+/// Empty on other nodes than the submitter's.
+inline constexpr const char* kIsOrigin = "NL_IS_ORIGIN";
+/// The file that gets the reason if the node lacks the directory's file system.
+inline constexpr const char* kFaultMark = "NL_FAULT_MARK";
 inline constexpr const char* kUmask = "NL_UMASK";
 /// The soft and the hard limit of each resource in turn, separated by spaces.
 inline constexpr const char* kRlimits = "NL_RLIMITS";
@@ -43,6 +51,6 @@ inline constexpr const char* kOomMark = "NL_OOM_MARK";
 /// Returns the command's wait status, once all of its processes have ended or been killed.
 /// `count_oom_kills` reads the file of kOomEvents.
 int launch(char** command, long (*count_oom_kills)(const char* path));
-[[noreturn]] void enter(char** command);
+[[noreturn]] void enter(char** command, int fault_pipe = -1);
 
 }  // namespace nl::launcher

@@ -18,6 +18,8 @@ namespace {
 
 /// The exec driver has the same limit.
 constexpr std::string_view kMemberProcessesMax = "8192";
+/// If the machine runs out of memory, the kernel kills items before any service.
+constexpr std::int64_t kItemOomScoreAdj = 1000;
 
 void require_cgroup_setting(
     supervisor::SpawnSpec& spec, const std::string& file, std::string_view value
@@ -82,6 +84,7 @@ std::string SubmitterLimits::cgroup_of(const client::TaskId& id, std::string_vie
 }
 
 void SubmitterLimits::apply(const client::TaskSpec& task, supervisor::SpawnSpec& launcher) const {
+    launcher.oom_score_adj = kItemOomScoreAdj;
     add_launcher_setting(launcher, launcher::kCores, fmt::format("{}", fmt::join(task.cores, " ")));
     // The supervisor ignores a failure to set this. On v1, no process could enter the cgroup then.
     if (root_.mode == CgroupMode::V2 && !root_.cores.empty() && !task.cores.empty()) {
@@ -146,7 +149,7 @@ void SubmitterLimits::join(const client::TaskId& id, supervisor::SpawnSpec& proc
 void SubmitterLimits::limit_memory(const client::TaskSpec& task, supervisor::SpawnSpec& launcher)
     const {
     const std::string cgroup = cgroup_of(task.id, "memory");
-    const std::string bytes = std::to_string(task.memory_mb << 20);
+    const std::string bytes = std::to_string(std::max(task.memory_mb, task.memory_max_mb) << 20);
     add_launcher_setting(launcher, launcher::kOomEvents, oom_file(root_, task.id));
     if (root_.mode == CgroupMode::V2) {
         require_cgroup_setting(launcher, cgroup + "/memory.max", bytes);

@@ -8,8 +8,10 @@
 #include "drivers/oci/shim.h"
 #include "drivers/processes/command.h"
 #include "drivers/programs/launcher.h"
+#include "drivers/submitter/item_weights.h"
 #include "drivers/submitter/task_limits.h"
 #include "drivers/submitter/team.h"
+#include "drivers/workers.h"
 #include "io/directory_identity.h"
 #include "io/files.h"
 #include "model/runs/submitter.h"
@@ -25,6 +27,7 @@ namespace {
 
 /// Leaves room in the supervisor's frame for the cgroups' settings.
 constexpr std::size_t kLaunchBytesMax = supervisor::kMaxFrameBytes - (64U << 10);
+constexpr std::size_t kAccountLookupThreads = 4;
 
 struct UserTaskConfig {
     /// The command is `shell` followed by `args`. Only `args` has had its placeholders replaced.
@@ -32,7 +35,7 @@ struct UserTaskConfig {
     std::vector<std::string> args;
     std::string uid;
     std::string directory;
-    /// The ID of the submitter's node, and what the directory is there.
+    /// The ID of the submitter's node, and launcher::kDirectoryIdentity.
     std::string origin;
     std::string directory_identity;
     std::string umask;
@@ -102,10 +105,16 @@ public:
           allows_agent_user_(allows_agent_user),
           state_dir_(setup.options().state_dir),
           alloc_dir_(setup.options().alloc_dir),
-          limits_(tasks().cgroups(), setup.plugin("devices")) {
+          dedicated_limits_(tasks().cgroups(), setup.plugin("devices")),
+          item_limits_(item_cgroups(tasks().cgroups()), setup.plugin("devices")),
+          weights_(item_cgroups(tasks().cgroups())),
+          workers_("accounts", kAccountLookupThreads) {
         tasks().add_exit_note([this](const client::TaskId& id, client::ExitResult& result) {
             result.oom_killed =
                 result.oom_killed || (result.signal == SIGKILL && io::exists(oom_mark(id)));
+            if (result.exit_code == launcher::kExitNotStarted) {
+                result.node_fault = io::read_file(fault_mark(id)).value_or("");
+            }
             const auto killed = io::read_file(killed_mark(id));
             if (killed && io::remove_file(killed_mark(id))) {
                 const std::string text =
@@ -115,11 +124,14 @@ public:
         });
     }
 
+    void close() override { workers_.stop(); }
+
     void fingerprint(Ticket ticket) override {
         StringMap attributes{
             {model::kTeamGroupAttribute, group_},
             {model::kAgentUidAttribute, allows_agent_user_ ? std::to_string(::geteuid()) : ""},
-            {model::kUnenforcedAttribute, limits_.unenforced()},
+            {model::kUnenforcedAttribute, item_limits_.unenforced()},
+            {model::kItemCoresAttribute, "true"},
             {model::kSharesAttribute, group_.empty() ? "" : network_mount_points()},
         };
         std::erase_if(attributes, [](const auto& one) { return one.second.empty(); });
@@ -128,11 +140,22 @@ public:
     }
 
     void start(const client::TaskSpec& task, Ticket ticket) override {
-        Result<supervisor::SpawnSpec> spec = launcher_of(task);
-        if (!spec) {
-            spec.error().message.insert(0, fmt::format("on node {}, ", task.node_name));
+        if (model::is_member_namespace(task.namespace_)) {
+            // A directory service may take many seconds to respond.
+            workers_.post([this, task, ticket] { launch(task, ticket); });
+        } else {
+            launch(task, ticket);
         }
-        start_process(task, std::move(spec), ticket);
+    }
+
+    void recover(const client::TaskHandle& handle, Ticket ticket) override {
+        weights_.add(handle.id);
+        SupervisedDriver::recover(handle, ticket);
+    }
+
+    void destroy(const client::TaskId& id, Ticket ticket) override {
+        weights_.remove(id);
+        SupervisedDriver::destroy(id, ticket);
     }
 
     void signal(const client::TaskId& id, int number, Ticket ticket) override {
@@ -145,8 +168,11 @@ public:
     ) override {
         // The task's first process is the launcher, which a member cannot change.
         NL_TRY(supervisor::SpawnSpec spec, tasks().surroundings(id));
-        limits_.join(id, spec);
-        NL_TRY_VOID(authorize_launch("enter", request.command, spec));
+        // Each adds only the cgroups that exist.
+        dedicated_limits_.join(id, spec);
+        item_limits_.join(id, spec);
+        NL_TRY_VOID(check_user(spec));
+        NL_TRY_VOID(set_command("enter", request.command, spec));
         return tasks().exec(id, std::move(spec), request, std::move(handlers));
     }
 
@@ -157,6 +183,40 @@ private:
 
     std::string killed_mark(const client::TaskId& id) const {
         return fmt::format("{}/{}/.killed.{}", alloc_dir_, id.alloc, id.attempt);
+    }
+
+    std::string fault_mark(const client::TaskId& id) const {
+        return fmt::format("{}/{}/.node-fault.{}", alloc_dir_, id.alloc, id.attempt);
+    }
+
+    void launch(const client::TaskSpec& task, Ticket ticket) {
+        const auto refuse = [&](Error error, bool is_node_fault) {
+            error.message.insert(0, fmt::format("on node {}, ", task.node_name));
+            tell({ticket, task.id, client::StartFailed{std::move(error), false, is_node_fault}});
+        };
+        Result<supervisor::SpawnSpec> spec = launcher_of(task);
+        if (!spec) {
+            refuse(std::move(spec.error()), false);
+            return;
+        }
+        if (const Result<void> allowed = check_user(*spec); !allowed) {
+            // The submitter's own node has accepted this account before, so a refusal there means
+            // that an administrator has revoked the membership.
+            const bool is_revoked = !env_value(*spec, launcher::kIsOrigin).empty() &&
+                                    allowed.error().code != ErrorCode::NotFound;
+            refuse(allowed.error(), !is_revoked);
+            return;
+        }
+        tasks().start(
+            std::string(name()),
+            task,
+            std::move(*spec),
+            ticket,
+            [this, id = task.id](const std::function<void(Result<void>)>& confirm) {
+                weights_.add(id);
+                confirm({});
+            }
+        );
     }
 
     Result<supervisor::SpawnSpec> launcher_of(const client::TaskSpec& task) {
@@ -174,21 +234,22 @@ private:
         add_launcher_setting(
             spec, launcher::kGracePeriod, std::to_string(task.kill_timeout.ns / milliseconds(1).ns)
         );
-        if (config.origin != task.node_id) {
-            add_launcher_setting(spec, launcher::kDirectoryIdentity, config.directory_identity);
-        }
-        limits_.apply(task, spec);
+        add_launcher_setting(spec, launcher::kFaultMark, fault_mark(task.id));
+        add_launcher_setting(spec, launcher::kDirectoryIdentity, config.directory_identity);
+        add_launcher_setting(spec, launcher::kIsOrigin, config.origin == task.node_id ? "1" : "");
+        const SubmitterLimits& limits = task.item_weight > 0 ? item_limits_ : dedicated_limits_;
+        limits.apply(task, spec);
+        weights_.apply(task, spec);
         set_log_files(task, spec);
-        NL_TRY_VOID(add_submitter_variables(config.environment, limits_.variables(task), spec));
+        NL_TRY_VOID(add_submitter_variables(config.environment, limits.variables(task), spec));
         config.args.insert(config.args.begin(), config.shell.begin(), config.shell.end());
-        NL_TRY_VOID(authorize_launch("launch", config.args, spec));
+        NL_TRY_VOID(set_command("launch", config.args, spec));
         return spec;
     }
 
-    /// Checks the user in `spec` against today's accounts, and makes `spec` run the command.
-    Result<void> authorize_launch(
-        const char* mode, const std::vector<std::string>& command, supervisor::SpawnSpec& spec
-    ) {
+    /// Checks the user in `spec` against today's accounts, and adds a member's groups. It may
+    /// block.
+    Result<void> check_user(supervisor::SpawnSpec& spec) const {
         const std::string member = env_value(spec, launcher::kMemberName);
         const std::string uid = env_value(spec, launcher::kUid);
         if (!member.empty()) {
@@ -204,6 +265,12 @@ private:
                 ErrorCode::PermissionDenied, "the agent has UID {} instead of {}", ::geteuid(), uid
             );
         }
+        return {};
+    }
+
+    Result<void> set_command(
+        const char* mode, const std::vector<std::string>& command, supervisor::SpawnSpec& spec
+    ) {
         spec.argv = {"nomad-lite-shim", mode};
         spec.argv.insert(spec.argv.end(), command.begin(), command.end());
         if (command.empty() || spec.encode().size() > kLaunchBytesMax) {
@@ -227,9 +294,13 @@ private:
     const bool allows_agent_user_;
     const std::string state_dir_;
     const std::string alloc_dir_;
-    const SubmitterLimits limits_;
+    /// For tasks without and with TaskSpec::item_weight, whose cgroups have different parents.
+    const SubmitterLimits dedicated_limits_;
+    const SubmitterLimits item_limits_;
+    ItemWeights weights_;
     std::mutex mutex_;
     std::string shim_;
+    Workers workers_;
 };
 
 bool is_agent_user_denied(const DeniedIds& denied) {

@@ -2,9 +2,10 @@
 import base64
 import json
 import os
+import subprocess
 
 import pytest
-from harness import BINARY, until
+from harness import BINARY, DEADLINE, slowdown, until
 from team import SOCKET, UIDS, needs_machines, team_machines
 
 pytestmark = needs_machines
@@ -103,6 +104,26 @@ def test_only_current_members_on_the_host_are_served(lab):
     assert "on node gpu1, user two is not in the group" in lab.refused("job", "submit", "-namespace", "user.two", "-attach", waiting)
     assert not (lab.homes / "two/late").exists()
     lab.run("gpasswd", "-a", "two", "lab")
+
+
+def test_an_item_waits_for_its_file_system_but_not_for_a_deleted_directory(lab):
+    disk = lab.root / "disk"
+    lab.run("install", "-d", "-o", "one", disk, disk / "deleted")
+    mount = ("mount", "--bind", "--mkdir", disk, "/var/lib/data")
+    lab.run(*mount)
+    blocker = lab.detach("two", f"-cpus {CORES} 'sleep 1000'")
+    lab.wait_running("two", blocker)
+    late, deleted = (lab.detach("one", "'touch ran'", before=f"cd /var/lib/data/{name};") for name in ("", "deleted"))
+    (disk / "deleted").rmdir()
+    lab.run("umount", "/var/lib/data")
+    lab.sh("two", f"nomad-lite job stop {blocker}")
+    with subprocess.Popen(lab.login("one", f"nomad-lite job submit -attach {late}"), stderr=subprocess.PIPE, text=True) as waiting:
+        assert any("node gpu1 lacks the file system of /var/lib/data." in line for line in waiting.stderr)
+        lab.run(*mount)
+        waiting.communicate(timeout=DEADLINE * slowdown())
+    assert waiting.returncode == 0 and (disk / "ran").exists()
+    assert "cannot enter /var/lib/data/deleted" in lab.sh("one", f"nomad-lite job submit -attach {deleted}", code=125).stderr
+    lab.here("one", "'exit 125'", code=125)
 
 
 def test_the_environment_is_stored_only_encrypted(lab):

@@ -28,15 +28,20 @@ def test_a_job_runs_on_another_node_only_with_trust_its_directory_and_its_uid():
         first.cli("user", "trust", "gpu2")
         assert [machine.here("one", "hostname").stdout for machine in (first, second)] == ["gpu1\n", "gpu2\n"]
         assert "Permission denied" in second.refused("job", "status", "-namespace", "user.one", NOMAD_TOKEN=proof), "a proof works only through the socket"
-        remote = "nomad-lite job submit -here -wait -node gpu2 'hostname >> ran'"
-        assert "node gpu2 cannot use /var/lib/home/one: it is not shared" in first.sh("one", remote, code=125).stderr
-        assert "node gpu2 cannot enter /var/lib/home/one/new" in first.sh("one", f"mkdir new; cd new; {remote}", code=125).stderr
+        remote = "-node gpu2 'hostname >> ran'"
+
+        def assert_waits(reason, before=""):
+            job = first.detach("one", remote, before=before)
+            until(reason, lambda: reason in first.sh("one", f"nomad-lite job status {job}").stdout)
+            first.sh("one", f"nomad-lite job stop {job}")
+        assert_waits("node gpu2 lacks the file system of /var/lib/home/one.")
+        assert_waits("node gpu2 lacks the file system of /var/lib/home/one/new.", before="mkdir new; cd new;")
         assert not (second.homes / "one/ran").exists()
         second.run("mount", "--bind", first.homes / "one", "/var/lib/home/one")
-        first.sh("one", remote)
+        first.here("one", remote)
 
         second.run("sed", "-i", "s/^one:x:4711/one:x:4799/", "/etc/passwd")
-        assert "on node gpu2, user one has UID 4799" in first.sh("one", remote, code=1).stderr
+        assert_waits("on node gpu2, user one has UID 4799")
         assert "UID 4799 on node gpu2" in second.here("one", "true", code=1).stderr
         assert (first.homes / "one/ran").read_text() == "gpu2\n"
         second.run("sed", "-i", "s/^one:x:4799/one:x:4711/", "/etc/passwd")

@@ -1,0 +1,122 @@
+"""The cores and the memory of `job submit -here` items, next to a service."""
+import os
+import re
+from pathlib import Path
+
+import pytest
+from batch_queue.test_job_submit import submit
+from harness import Cluster, until
+from team import own_cgroups
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+CORES = len(os.sched_getaffinity(0))
+MEMORY_MB = 2048 * CORES
+SERVICE = """job "web" {
+  group "web" {
+    update { min_healthy_time = "1ms" }
+    task "web" {
+      driver = "raw_exec"
+      run    = "sleep 1000"
+      resources {
+        cpu    = %d
+        memory = 512
+      }
+    }
+  }
+}
+"""
+
+
+@pytest.fixture(scope="module")
+def cgroups():
+    with own_cgroups() as name:
+        yield name
+
+
+@pytest.fixture(scope="module")
+def agent(cgroups):
+    """A service reserves 90% of the CPU, and leaves MEMORY_MB."""
+    with Cluster() as cluster:
+        one = cluster.ready(client=f'cgroup_parent = "{cgroups}.slice"\ncpu_total_compute = {1000 * CORES}\nmemory_total_mb = {MEMORY_MB + 512}\n')
+        one.cli("job", "run", "-", input=SERVICE % (900 * CORES))
+        yield one
+
+
+def here(agent, *arguments, code=0, **options):
+    done = submit(agent, "-here", *arguments, **options)
+    assert done.returncode == code, done.stderr
+    return done
+
+
+def wait_running(agent, job, count):
+    agent.api().wait(f"{count} running items", f"/v1/job/{job}/items?summary=true", lambda items: items["Running"] == count)
+
+
+def memory_of(agent, job):
+    resources = agent.api().get(f"/v1/job/{job}")["TaskGroups"][0]["Tasks"][0]["Resources"]
+    return resources["MemoryMB"], resources["MemoryMaxMB"]
+
+
+def test_items_are_pinned_to_the_cores_that_a_service_uses_too(agent):
+    assert here(agent, "-wait", "-cpus", str(CORES), "nproc").stdout == f"{CORES}\n"
+    assert here(agent, "-wait", "nproc; cat /proc/self/oom_score_adj").stdout == "1\n1000\n"
+
+
+def test_the_weight_of_the_items_follows_their_number(agent, cgroups, tmp_path):
+    def weight():
+        for file, normal in ((f"cpu/{cgroups}.slice.items/cpu.shares", 1024), (f"{cgroups}.slice.items/cpu.weight", 100)):
+            if (path := Path("/sys/fs/cgroup", file)).exists():
+                return int(path.read_text()) / normal
+        return None
+    first, second = (here(agent, "-cpus", "0.5", "sleep 1000", cwd=tmp_path).stdout.strip() for _ in range(2))
+    half_core = 0.125 / max(1, 0.45 * CORES)
+    until("the weight of two items", lambda: weight() == pytest.approx(2 * half_core, abs=0.02))
+    agent.kill()
+    agent.start()
+    until("the stop", lambda: agent.cli("job", "stop", first, check=False).returncode == 0)
+    until("the weight of one item", lambda: weight() == pytest.approx(half_core, abs=0.01))
+    agent.cli("job", "stop", second)
+    wait_running(agent, second, 0)
+
+
+def test_default_items_leave_room_and_keep_their_limit(agent, tmp_path):
+    job = here(agent, "printenv NOMAD_MEMORY_LIMIT > limit", cwd=tmp_path).stdout.strip()
+    assert memory_of(agent, job) == ((MEMORY_MB - 512) // CORES, 2048)
+    until("the limit", lambda: (tmp_path / "limit").exists() and (tmp_path / "limit").read_text() == "2048\n")
+    assert memory_of(agent, here(agent, "-memory", "1G", "true").stdout.strip()) == (1024, 0)
+    # Its limit is 204 MiB, and it reserves less than 200.
+    small = ("-wait", "-cpus", "0.1", "--", "dd", "if=/dev/zero", "of=/dev/null", "count=1")
+    here(agent, *small, "bs=195M")
+    assert "limit 204 MiB" in here(agent, *small, "bs=210M", code=137).stderr
+
+
+def test_the_advised_fraction_reaches_max_parallel(agent, tmp_path):
+    wanted = 3 * CORES
+    sweep = ("-max-parallel", str(wanted), "-each-line", "-", "until test -e go; do sleep 0.2; done; : {}")
+    first = here(agent, *sweep, input="x\n" * wanted, cwd=tmp_path)
+    assert f"only {CORES} of {wanted} items" in first.stderr
+    agent.cli("job", "stop", first.stdout.strip())
+    second = here(agent, "-cpus", re.search(r"-cpus (0\.\d+)", first.stderr)[1], *sweep, input="x\n" * wanted, cwd=tmp_path)
+    assert "only" not in second.stderr
+    wait_running(agent, second.stdout.strip(), wanted)
+    (tmp_path / "go").touch()
+    assert submit(agent, "-attach", second.stdout.strip()).returncode == 0
+    third = here(agent, "-cpus", "0.1", "-memory", "2G", *sweep, input="x\n" * wanted, cwd=tmp_path)
+    assert "lower -memory." in third.stderr
+    assert submit(agent, "-attach", third.stdout.strip()).returncode == 0
+
+
+def test_resuming_with_another_fraction_scales_the_default_memory(agent):
+    job = here(agent, "false").stdout.strip()
+    assert submit(agent, "-attach", job).returncode == 1
+    assert submit(agent, "-wait", "-cpus", "0.25", "-resume", job).returncode == 1
+    assert memory_of(agent, job)[1] == 512
+
+
+@pytest.mark.parametrize("cpus", ["0", "-1", "1.5", "0.001", "nan", "1e30", "half", ""])
+def test_an_invalid_number_of_cores_is_refused(agent, cpus):
+    assert "flag -cpus must be" in here(agent, f"-cpus={cpus}", "true", code=2).stderr
+
+
+def test_a_fraction_needs_here(agent):
+    assert "requires -here" in submit(agent, "-driver", "raw_exec", "-cpus", "0.5", "true").stderr
