@@ -9,7 +9,7 @@ from pathlib import Path
 import netns
 import pytest
 from harness import BINARY, DEADLINE, slowdown, until
-from installed import ManagedMachine
+from installed import REAL_PATHS, ManagedMachine
 
 needs_machines = pytest.mark.skipif(bool(netns.why_not()), reason=str(netns.why_not()))
 SOCKET = "/var/lib/nomad-lite/cluster/user.sock"
@@ -38,13 +38,19 @@ def own_cgroups():
 
 class TeamMachine(ManagedMachine):
     def __init__(self, site, number, cgroups):
-        name = f"gpu{number}"
-        super().__init__(site, name, f"nl{site.tag}-{number}", additions=f'client {{\n  cgroup_parent = "{cgroups}-{name}.slice"\n}}\n{GPUS}')
+        name, self.network = f"gpu{number}", f"nl{site.tag}-{number}"
+        super().__init__(site, name, self.network, additions=f'client {{\n  cgroup_parent = "{cgroups}-{name}.slice"\n}}\n{GPUS}')
         self.homes = self.root / "var/lib/home"
         self.homes.mkdir()
         self.run("groupadd", "lab")
         for user, uid in UIDS.items():
             self.run("useradd", "-l", "-m", "-K", "HOME_MODE=0700", "-b", "/var/lib/home", "-u", uid, *["-G", "lab"] * (user != "other"), user)
+
+    def power_cycle(self):
+        """Kills all processes, and boots without starting the agent."""
+        self.halt()
+        (self.root / "run/agent.pid").unlink()
+        self.boot(REAL_PATHS, network=self.network)
 
     def login(self, user, line):
         """Returns the command that runs a line of Bash in the user's home directory."""
