@@ -7,4 +7,7 @@ namespace nl::model {
 /// the task again although its definition was the same.
 inline constexpr const char* kReleasedAtMeta = "deploy_released_at";
 
+/// The label of a Docker task with the ID of the image that its tag stood for when it was deployed.
+inline constexpr const char* kImageIdLabel = "nomad-lite.image_id";
+
 }  // namespace nl::model

@@ -8,6 +8,7 @@
 #include "api/status.h"
 #include "api/volumes/host_volumes.h"
 #include "base/value_access.h"
+#include "model/deploy_marks.h"
 #include "model/host_volume.h"
 #include "protocol/engine_calls.h"
 #include "wire/value_json.h"
@@ -109,13 +110,18 @@ Result<Value::Map> read_engine_query(const Value& body) {
     return query;
 }
 
-/// Only an image that is pinned by its digest gets a private tag, and the digest is then its ID.
-std::set<std::string> pinned_digests(const model::Job& job) {
+/// Only a pinned image gets a private tag. It is pinned by its ID, or by a digest that is its ID.
+std::set<std::string> pinned_image_ids(const model::Job& job) {
     std::set<std::string> out;
     for (const model::TaskGroup& group : job.task_groups) {
         for (const model::Task& task : group.tasks) {
             if (const std::string image = text_at(task.config, {"image"}); image.contains('@')) {
                 out.insert(image.substr(image.find('@') + 1));
+            }
+            for (const Value& labels : list_at(task.config, {"labels"})) {
+                if (std::string id = text_at(labels, {model::kImageIdLabel}); !id.empty()) {
+                    out.insert(std::move(id));
+                }
             }
         }
     }
@@ -171,15 +177,15 @@ Value::List needed_images(const Context& context) {
     constexpr std::size_t kHealthyReleasesKept = 2;
     std::set<std::string> needed;
     for (const state::JobRow& row : context.state.jobs()) {
-        needed.merge(pinned_digests(*row.job));
+        needed.merge(pinned_image_ids(*row.job));
         std::vector<std::set<std::string>> releases;
         for (const state::JobVersionRow& version :
              context.state.job_versions(row.job->namespace_, row.job->id)) {
             if (version.job->version_tag) {
-                needed.merge(pinned_digests(*version.job));
+                needed.merge(pinned_image_ids(*version.job));
             }
             if (is_revert_candidate(*version.job)) {
-                std::set<std::string> digests = pinned_digests(*version.job);
+                std::set<std::string> digests = pinned_image_ids(*version.job);
                 std::erase(releases, digests);
                 releases.insert(releases.begin(), std::move(digests));
             }

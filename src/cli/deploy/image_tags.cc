@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 
 namespace nl::cli {
 namespace {
@@ -90,6 +91,22 @@ release::ImageCopy describe_copy(const std::string& name, Doc node, Doc image) {
     return out;
 }
 
+/// Returns the ID or the reference with a digest to which the task's image is pinned, or "".
+std::string pin_of_task(Doc task) {
+    const std::string image = resolvable_image(task);
+    const Value::Map& labels = driver_map_option(task, "labels");
+    const auto id = labels.find(drivers::kImageIdLabel);
+    if (image.empty() || id == labels.end()) {
+        return image.contains('@') ? image : "";
+    }
+    return Doc(id->second).text();
+}
+
+/// The containerd image store also finds an image by its digest alone.
+std::string bare_id(const std::string& pin) {
+    return pin.substr(pin.find('@') + 1);
+}
+
 class ImageResolver {
 public:
     ImageResolver(const Context& context, Api& api, const std::string& job, Doc answers)
@@ -128,6 +145,19 @@ public:
         return plan.image;
     }
 
+    /// Nodes may differ in their credentials and in the registries that they reach.
+    Result<Value> pull(const std::string& name) const {
+        print_progress(context_, fmt::format("Pulling {} ...", name));
+        Result<Value> image = failure("no node can pull {}", name);
+        for (const Doc node : nodes_) {
+            image = pull_on(node["NodeID"].text(), node["NodeName"].text(), name);
+            if (image) {
+                break;
+            }
+        }
+        return image;
+    }
+
 private:
     release::ImageFacts gather(const std::string& name, bool must_pull, Doc registered) const {
         release::ImageFacts out{
@@ -145,19 +175,6 @@ private:
             }
         }
         return out;
-    }
-
-    /// Nodes may differ in their credentials and in the registries that they reach.
-    Result<Value> pull(const std::string& name) const {
-        print_progress(context_, fmt::format("Pulling {} ...", name));
-        Result<Value> image = failure("no node can pull {}", name);
-        for (const Doc node : nodes_) {
-            image = pull_on(node["NodeID"].text(), node["NodeName"].text(), name);
-            if (image) {
-                break;
-            }
-        }
-        return image;
     }
 
     Result<Value> pull_on(
@@ -231,6 +248,67 @@ Result<ImagePins> resolve_images(
         out[name] = *image;
     }
     return out;
+}
+
+Result<void> check_pinned_images_exist(const Context& context, Api& api, Doc target, Doc current) {
+    StringMap names;
+    for (const Doc task : tasks_of_job(target)) {
+        names[pin_of_task(task)] = task["Config"]["image"].text();
+    }
+    names.erase("");
+    std::set<std::string> current_pins;
+    for (const Doc task : tasks_of_job(current)) {
+        current_pins.insert(pin_of_task(task));
+        names.erase(pin_of_task(task));
+    }
+    if (names.empty() || target["Stop"].flag()) {
+        return {};
+    }
+    Value::List queried;
+    for (const auto& [pin, name] : names) {
+        queried.insert(queried.end(), {pin, bare_id(pin), name});
+    }
+    const std::string id = target["ID"].text();
+    NL_TRY(const Value answers, or_empty_if_rejected(ask_engines(api, id, {{"Images", queried}})));
+    NL_TRY(const Value nodes, api.find_if_allowed({"nodes"}));
+    Value::List reached = Doc(answers)["Nodes"].list();
+    std::erase_if(reached, [](Doc node) { return !node["Error"].is_null(); });
+    const bool has_reached_all = std::ranges::count_if(Doc(nodes).list(), [](Doc node) {
+                                     return node["Drivers"]["docker"]["Detected"].flag();
+                                 }) <= std::ssize(reached);
+    for (const auto& entry : names) {
+        const std::string& pin = entry.first;
+        const std::string& name = entry.second;
+        const auto has_image = [&](Doc node) {
+            return !node["Images"][pin].is_null() || !node["Images"][bare_id(pin)].is_null();
+        };
+        // The fallback of such a node is the very image that the revert is to replace.
+        const auto has_newer_image = [&](Doc node) {
+            const Doc tagged = node["Images"][name];
+            return !tagged.is_null() && current_pins.contains(tagged["ID"].text());
+        };
+        if (reached.empty() || std::ranges::any_of(reached, has_image) ||
+            (!has_reached_all && !std::ranges::all_of(reached, has_newer_image))) {
+            continue;
+        }
+        std::string problem = "no node has it any more";
+        if (pin == name) {
+            const auto pulled = ImageResolver(context, api, id, answers).pull(name);
+            if (pulled) {
+                continue;
+            }
+            problem += ", and " + pulled.error().message;
+        }
+        return failure(
+            "Version {} was deployed with the image {}{}, but {}. Nothing has changed. Build or "
+            "load that image again, or deploy the code of that version",
+            target["Version"].integer(),
+            name,
+            pin == name ? "" : " (" + pin + ")",
+            problem
+        );
+    }
+    return {};
 }
 
 void pin_images(Value& job, const ImagePins& images) {

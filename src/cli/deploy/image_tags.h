@@ -19,4 +19,8 @@ Result<ImagePins> resolve_images(
 );
 void pin_images(Value& job, const ImagePins& images);
 
+/// Fails if a revert from the job's `current` version to `target` needs a pinned image that the
+/// nodes no longer have and cannot pull. A node that cannot be asked may have it.
+Result<void> check_pinned_images_exist(const Context& context, Api& api, Doc target, Doc current);
+
 }  // namespace nl::cli

@@ -2,12 +2,15 @@
 // promote.
 
 #include "base/bytes.h"
+#include "base/shell_quote.h"
 #include "cli/acl/policy_override.h"
 #include "cli/context.h"
+#include "cli/deploy/image_tags.h"
 #include "cli/deploy/imported_values.h"
 #include "cli/follow/monitor.h"
 #include "cli/job/job_changed.h"
 #include "cli/output/page_link.h"
+#include "cli/output/tables.h"
 #include "cli/requests/lookup.h"
 #include "cli/runs/job_result.h"
 #include "cli/runs/run_view.h"
@@ -26,6 +29,26 @@ Result<int> follow(Context& context, Api& api, const std::string& evaluation) {
         return 0;
     }
     return monitor_evaluation(context, api, evaluation);
+}
+
+void name_changed_counts(const Context& context, Doc current, Doc target) {
+    for (const Doc group : target["TaskGroups"].list()) {
+        const std::string name = group["Name"].text();
+        const Doc before = job_group(current, name)["Count"];
+        if (!before.is_null() && before.integer() != group["Count"].integer()) {
+            context.ui().warn(fmt::format(
+                "The count of group {0} changes from {1} to {2}, as in version {3}. To change it "
+                "back afterwards: {4} job scale {5} {6} {1}",
+                name,
+                before.integer(),
+                group["Count"].integer(),
+                target["Version"].integer(),
+                context.program(),
+                shell_word(target["ID"].text()),
+                shell_word(name)
+            ));
+        }
+    }
 }
 
 Result<int> run_revert(Context& context, Api& api) {
@@ -50,6 +73,17 @@ Result<int> run_revert(Context& context, Api& api) {
         version = Doc(*tagged)["Version"].integer();
     }
     NL_TRY_OR(
+        const Value history,
+        api.find_if_allowed({"job", job.id, "versions"}),
+        "Error retrieving job versions"
+    );
+    const Doc current = Doc(history)["Versions"].at(0);
+    Doc target;
+    for (const Doc one : Doc(history)["Versions"].list()) {
+        target = one["Version"].integer() == version ? one : target;
+    }
+    NL_TRY_VOID(check_pinned_images_exist(context, api, target, current));
+    NL_TRY_OR(
         const Value answer,
         api.put(
             {"job", job.id, "revert"},
@@ -59,6 +93,7 @@ Result<int> run_revert(Context& context, Api& api) {
         "Error reverting job"
     );
     show_warnings(context, answer);
+    name_changed_counts(context, current, target);
     warn_of_newer_values(context, api, job.id, version);
     return follow(context, api, Doc(answer)["EvalID"].text());
 }
@@ -362,7 +397,10 @@ void add_job_change_commands(Registry& registry) {
     registry.add("job scale", "Change how many instances of a group run", run_scale)
         .usage("[options] <job> [<group>] <count>")
         .arguments(2, 3, "two or three arguments: <job> [<group>] <count>")
-        .help("Sets a group's count. The group may be left out when there is only one.")
+        .help(
+            "Sets a group's count. The group may be left out when there is only one. During a "
+            "deployment, it can only lower a count that is waiting for room."
+        )
         .example("job scale web frontend 5")
         .integer_flag("check-index", "Scale only if the job's modify index matches this value.")
         .flag(policy_override_flag())

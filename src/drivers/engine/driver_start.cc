@@ -112,8 +112,16 @@ Result<std::string> EngineDriver::acquire_image(
         acquired = images_.acquire(plan, user.task, notify, stop_);
     }
     NL_TRY(std::string image, std::move(acquired));
-    if (uses_local && image == digest) {
+    if (uses_local && image == pin) {
         images_.keep(image, named, stop_);
+    } else if (has_label && image != pin) {
+        notify(fmt::format(
+            "This node lacks the image that this version was deployed with ({}), so the task runs "
+            "what {} is now ({})",
+            pin,
+            named,
+            image
+        ));
     }
     if (policy_.engine == Engine::Podman || uses_local) {
         // Podman's Docker-compatible API may resolve the name to a different image.

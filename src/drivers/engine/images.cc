@@ -151,6 +151,7 @@ Images::Images(const EngineClient& engine, EnginePolicy policy, std::string reco
         unused_since_.emplace(id, now);
     }
     load_needs();
+    load_tag_times();
 }
 
 void Images::save_record() const {

@@ -38,9 +38,13 @@ public:
     Result<std::string> acquire(
         const ContainerPlan& plan, const std::string& user, const Say& say, const EngineCancel& stop
     );
-    /// Gives the image a private tag, because the containerd image store deletes an image whose tag
-    /// moves, and no registry may have it. An image that was pulled here needs none.
+    /// Gives the image a private tag, because no registry may have it. Once its own tag moves, the
+    /// containerd image store deletes it, and so does `docker image prune` in the classic store. An
+    /// image that was pulled here needs none.
     void keep(const std::string& image_id, const std::string& name, const EngineCancel& stop);
+    /// Returns when the user last tagged the image, which the engine has described in `details`.
+    /// The engine also counts the private tag, so an old image would seem newer than a later build.
+    WallTime user_tag_time(const Value& details);
     /// The image a task found again after a restart uses.
     void note_use(const std::string& image_id, const std::string& user);
     void release(const std::string& user, Instant now);
@@ -77,6 +81,13 @@ private:
     void tell(const std::shared_ptr<Pull>& pull, const std::string& message);
     void save_record() const;
     bool is_kept_for_rollback(const std::string& image_id, Instant now) const;
+    Result<void> add_private_tag(
+        const std::string& image_id,
+        const std::string& repository,
+        const std::string& tag,
+        const EngineCancel& stop
+    );
+    void load_tag_times();
     void load_needs();
     void save_needs() const;
     std::string private_tag_of(const std::string& image_id) const;
@@ -99,6 +110,14 @@ private:
     std::map<std::string, bool> is_needed_;
     /// The spare images for which the timer has already asked a registry.
     std::set<std::string> probed_;
+    /// An image's last tag time, as the engine reported it before and after the private tag.
+    struct TagTimes {
+        WallTime before;
+        WallTime after;
+    };
+    std::map<std::string, TagTimes> tag_times_;
+    /// Held while a private tag is added, and taken before `mutex_`.
+    std::mutex tagging_;
 };
 
 }  // namespace nl::drivers

@@ -52,17 +52,15 @@ Value describe_container(const ListedContainer& container, bool starts_at_boot) 
     };
 }
 
-Value describe_image(const Value& image) {
+Value describe_image(const Value& image, WallTime tagged_by_user) {
     Value::List volumes;
     if (const Value::Map* declared = value_or_null_at(image, {"Config", "Volumes"}).as_map()) {
         for (const auto& entry : *declared) {
             volumes.emplace_back(entry.first);
         }
     }
-    const WallTime tagged = std::max(
-        parse_rfc3339(text_at(image, {"Created"})).value_or(WallTime{}),
-        parse_rfc3339(text_at(image, {"Metadata", "LastTagTime"})).value_or(WallTime{})
-    );
+    const WallTime tagged =
+        std::max(parse_rfc3339(text_at(image, {"Created"})).value_or(WallTime{}), tagged_by_user);
     return Value::Map{
         {"ID", text_at(image, {"Id"})},
         {"Layers", list_at(image, {"RootFS", "Layers"})},
@@ -212,7 +210,7 @@ Result<Value::Map> EngineInspector::images(const Value& query) const {
     for (const std::string& name : text_list_at(query, {"Images"})) {
         const auto image = get("/images/" + percent_encode(name) + "/json");
         if (image) {
-            out[name] = describe_image(*image);
+            out[name] = describe_image(*image, images_.user_tag_time(*image));
         } else if (image.error().code != ErrorCode::NotFound &&
                    image.error().code != ErrorCode::InvalidArgument) {
             return std::unexpected(image.error());

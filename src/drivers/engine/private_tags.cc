@@ -20,6 +20,7 @@ constexpr Duration kPrivateTagKeptFor = hours(7 * 24);
 constexpr std::int64_t kPrivateTagsKeptMax = 5;
 constexpr std::string_view kPrivateRepository = "nomad-lite.invalid/kept-";
 constexpr const char* kNeedsFileSuffix = ".needed";
+constexpr const char* kTagTimesFileSuffix = ".tagged";
 /// `system gc` waits for these calls.
 constexpr Duration kSpareImageCallTimeout = seconds(5);
 constexpr Duration kRegistriesProbedFor = seconds(10);
@@ -32,6 +33,10 @@ std::string repository_of_reference(const std::string& name) {
 
 std::string private_repository(const std::string& repository) {
     return fmt::format("{}{:08x}", kPrivateRepository, crc32c(repository));
+}
+
+WallTime last_tag_time(const Value& details) {
+    return parse_rfc3339(text_at(details, {"Metadata", "LastTagTime"})).value_or(WallTime{});
 }
 
 bool is_on_low_disk(const std::string& directory) {
@@ -90,15 +95,58 @@ void Images::keep(const std::string& image_id, const std::string& name, const En
             return;
         }
     }
-    const std::string target = fmt::format(
-        "/images/{}/tag?repo={}&tag={}", percent_encode(image_id), percent_encode(repository), tag
-    );
-    if (const auto tagged = engine_.call("POST", target, {}, policy_.call_timeout, &stop);
-        !tagged) {
+    if (const auto tagged = add_private_tag(image_id, repository, tag, stop); !tagged) {
         io::log_warn(
             "drivers", "cannot keep image {} for restarts: {}", name, tagged.error().message
         );
     }
+}
+
+Result<void> Images::add_private_tag(
+    const std::string& image_id,
+    const std::string& repository,
+    const std::string& tag,
+    const EngineCancel& stop
+) {
+    const std::scoped_lock tagging(tagging_);
+    const std::string image = "/images/" + percent_encode(image_id);
+    NL_TRY(
+        const Value before, engine_.call("GET", image + "/json", {}, policy_.call_timeout, &stop)
+    );
+    if (std::ranges::count(text_list_at(before, {"RepoTags"}), repository + ":" + tag) > 0) {
+        return {};
+    }
+    const WallTime by_user = user_tag_time(before);
+    const std::string target =
+        fmt::format("{}/tag?repo={}&tag={}", image, percent_encode(repository), tag);
+    NL_TRY_VOID(engine_.call("POST", target, {}, policy_.call_timeout, &stop));
+    NL_TRY(
+        const Value after, engine_.call("GET", image + "/json", {}, policy_.call_timeout, &stop)
+    );
+    const std::scoped_lock lock(mutex_);
+    std::erase_if(tag_times_, [this](const auto& entry) { return !ours_.contains(entry.first); });
+    tag_times_[image_id] = {by_user, last_tag_time(after)};
+    std::string text;
+    for (const auto& [id, times] : tag_times_) {
+        text += fmt::format("{} {} {}\n", id, times.before.unix_ns, times.after.unix_ns);
+    }
+    return io::write_file_atomic(record_ + kTagTimesFileSuffix, text, 0600);
+}
+
+void Images::load_tag_times() {
+    std::istringstream in(io::read_file(record_ + kTagTimesFileSuffix).value_or(""));
+    std::string id;
+    for (TagTimes times; in >> id >> times.before.unix_ns >> times.after.unix_ns;) {
+        tag_times_[id] = times;
+    }
+}
+
+WallTime Images::user_tag_time(const Value& details) {
+    const WallTime reported = last_tag_time(details);
+    const std::scoped_lock lock(mutex_);
+    const auto known = tag_times_.find(text_at(details, {"Id"}));
+    return known != tag_times_.end() && known->second.after == reported ? known->second.before
+                                                                        : reported;
 }
 
 /// Returns "" if the image has none.

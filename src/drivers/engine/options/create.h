@@ -10,6 +10,7 @@
 #include "drivers/engine/options/task_config.h"
 #include "drivers/engine/options/registry_login.h"
 #include "drivers/oci/held_paths.h"
+#include "model/deploy_marks.h"
 
 #include <optional>
 #include <string>
@@ -58,7 +59,7 @@ inline constexpr const char* kAllocLabel = "com.hashicorp.nomad.alloc_id";
 inline constexpr const char* kInstanceLabel = "nomad-lite.instance";
 inline constexpr const char* kNodeLabel = "nomad-lite.node_id";
 /// Set by `deploy`: the ID of the image that the task's tag named, if no registry has a digest.
-inline constexpr const char* kImageIdLabel = "nomad-lite.image_id";
+using model::kImageIdLabel;
 /// The agent's own folder for the engine: it is the same though the node gets another id.
 inline constexpr const char* kDirectoryLabel = "nomad-lite.directory";
 
