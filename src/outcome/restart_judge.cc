@@ -14,6 +14,8 @@ namespace {
 constexpr Duration kRestartNoticedWithin = minutes(1);
 /// The node's own limit, with time for the tasks to stop.
 constexpr Duration kUnansweredRestartEndsWithin = minutes(6);
+/// An earlier crash does not explain why a running task fails its checks.
+constexpr Duration kCrashExplainsFailureFor = minutes(5);
 
 bool has_died(const Allocation& alloc) {
     return alloc.status == Allocation::Status::Failed || alloc.status == Allocation::Status::Lost;
@@ -100,6 +102,105 @@ Outcome judge_dead_instances(const RestartedJob& job, const Allocations& allocs)
         fmt::join(groups, "\" and of \""),
         job.program,
         job.id
+    ));
+}
+
+InstanceState state_of_instance(
+    const RestartedGroup& group, const Allocation& alloc, const CheckProblems& checks, WallTime now
+) {
+    bool has_crashed = has_died(alloc);
+    bool has_recovered = true;
+    for (const Task& task : alloc.tasks) {
+        const std::vector<Crash> crashes = crashes_of(task);
+        const bool is_down = task.state == Task::State::Pending && !task.is_paused;
+        if (!crashes.empty() && (is_down || now - crashes.back().time < kCrashExplainsFailureFor)) {
+            has_crashed = true;
+            has_recovered &= !is_down && now - task.started_at >= group.health.min_healthy_time;
+        }
+    }
+    const bool serves = group.health.has_checks ? serving_problem(alloc, checks).empty()
+                                                : alloc.runs() && has_recovered;
+    if (serves) {
+        return InstanceState::Serving;
+    }
+    return has_crashed ? InstanceState::Crashed : InstanceState::Unhealthy;
+}
+
+std::string instance_of(const RestartedJob& job, const Allocation& alloc) {
+    return job.runs_on_every_node ? alloc.group + "/" + alloc.node : alloc.name;
+}
+
+LastInstanceJudge::LastInstanceJudge(
+    RestartedJob job,
+    std::string group,
+    std::set<std::string> leaving,
+    std::set<std::string> crashed
+)
+    : job_(std::move(job)),
+      group_(std::move(group)),
+      leaving_(std::move(leaving)),
+      crashed_(std::move(crashed)) {
+    NL_ASSERT(job_.groups.contains(group_) && !leaving_.empty());
+}
+
+Outcome LastInstanceJudge::judge(
+    const Allocations& allocs, const Map<InstanceState>& states, Duration elapsed
+) {
+    const HealthRule& health = job_.groups.at(group_).health;
+    const Allocation* last = nullptr;
+    bool has_crashed = false;
+    bool may_recover = false;
+    bool are_all_dead = true;
+    for (const Allocation& alloc : allocs) {
+        const bool is_dead = alloc.group == group_ && is_dead_instance(job_, allocs, alloc);
+        if (alloc.group != group_ || (!alloc.is_live() && !is_dead)) {
+            continue;
+        }
+        const InstanceState state = states.at(alloc.id);
+        if (leaving_.contains(alloc.id)) {
+            last = state == InstanceState::Serving ? &alloc : last;
+            continue;
+        }
+        if (state == InstanceState::Crashed) {
+            crashed_.insert(instance_of(job_, alloc));
+        }
+        const bool is_on_trial = crashed_.contains(instance_of(job_, alloc));
+        // Without checks, only time shows that it works again.
+        const bool is_proven =
+            !is_on_trial || health.has_checks || elapsed >= health.min_healthy_time;
+        if (state == InstanceState::Serving && is_proven) {
+            return succeeded();
+        }
+        if (is_on_trial) {
+            const Allocation& first = first_seen_.try_emplace(alloc.id, alloc).first->second;
+            has_crashed = true;
+            may_recover |= !is_dead && !has_crashed_since(first, alloc);
+            are_all_dead &= is_dead;
+        }
+    }
+    if (last == nullptr || !has_crashed) {
+        return succeeded();
+    }
+    if (may_recover && elapsed < health.deadline) {
+        return waiting(fmt::format(
+            "Waiting up to {} for a crashed instance of group \"{}\" to serve, before the last one "
+            "that serves is stopped",
+            to_string(health.deadline),
+            group_
+        ));
+    }
+    return failed(fmt::format(
+        "Allocation \"{0}\" was not restarted, because it is the last of group \"{1}\" that "
+        "serves, "
+        "and the instances that had crashed do not. {2}: {3} job {4} {5}\nTo restart it anyway: "
+        "{3} "
+        "alloc restart {0}",
+        last->short_id(),
+        group_,
+        are_all_dead ? "To replace them" : "To see why",
+        job_.program,
+        are_all_dead ? "eval -force-reschedule" : "status",
+        job_.id
     ));
 }
 

@@ -13,6 +13,8 @@ struct RestartedGroup {
     std::int64_t count{};
     bool runs_to_completion{};
     HealthRule health{};
+    /// False if only tasks are restarted that the group can serve without.
+    bool is_interrupted{true};
 };
 
 struct RestartedJob {
@@ -32,6 +34,42 @@ using CheckProblems = StringMap;
 
 /// Fails if a wanted instance has failed, and nothing runs in its place.
 Outcome judge_dead_instances(const RestartedJob& job, const Allocations& allocs);
+
+/// In the order in which a restart takes them.
+enum class InstanceState : unsigned char { Crashed, Unhealthy, Serving };
+
+/// An instance has crashed if it does not serve, and has died or has lately exited by itself. One
+/// that only fails its checks may do so on purpose, as a standby does.
+InstanceState state_of_instance(
+    const RestartedGroup& group, const Allocation& alloc, const CheckProblems& checks, WallTime now
+);
+
+/// Names the instance that an allocation and its replacements have in common.
+std::string instance_of(const RestartedJob& job, const Allocation& alloc);
+
+/// Decides whether a restart may stop the last instances of a group that serve. What has crashed
+/// the others would crash them too, so one of those must serve first.
+class LastInstanceJudge {
+public:
+    /// `leaving` has the IDs of the group's allocations that are next, and `crashed` the instances
+    /// that had crashed when the restart began.
+    LastInstanceJudge(
+        RestartedJob job,
+        std::string group,
+        std::set<std::string> leaving,
+        std::set<std::string> crashed
+    );
+
+    /// `states` has the group's allocations, by ID. `elapsed` is the time since the first call.
+    Outcome judge(const Allocations& allocs, const Map<InstanceState>& states, Duration elapsed);
+
+private:
+    RestartedJob job_;
+    std::string group_;
+    std::set<std::string> leaving_;
+    std::set<std::string> crashed_;
+    Map<Allocation> first_seen_;
+};
 
 /// Gives the final result, after the last batch. Each group needs one instance that passes its
 /// checks.

@@ -28,6 +28,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <set>
 
 namespace nl::api {
 namespace {
@@ -444,7 +445,9 @@ Outcome validate(const Request& request, const PathValues&, const Context& conte
 
 struct EvalOptions {
     bool force_reschedule = false;
-    NL_FIELDS(EvalOptions, (1, force_reschedule))
+    /// Limits `force_reschedule` to these allocations, unless it is empty.
+    std::vector<std::string> alloc_ids;
+    NL_FIELDS(EvalOptions, (1, force_reschedule), (2, alloc_ids))
 };
 struct EvaluateRequest {
     std::string job_id;
@@ -479,10 +482,13 @@ Outcome evaluate(const Request& request, const PathValues& path, const Context& 
     if (!body.eval_options.force_reschedule) {
         return propose(commands::EvalUpsert{{eval}}, context, std::move(answer));
     }
+    const std::set<std::string> only(
+        body.eval_options.alloc_ids.begin(), body.eval_options.alloc_ids.end()
+    );
     commands::AllocDesiredTransition command;
     for (const state::AllocView alloc : context.state.allocs_of_job(job->namespace_, job->id)) {
         const bool failed = state::is_retryable(alloc) && alloc.details().next_allocation.is_nil();
-        if (failed) {
+        if (failed && (only.empty() || only.contains(alloc.id().str()))) {
             commands::TransitionItem item;
             item.alloc_id = alloc.id();
             item.transition = state::retry_transition(alloc);

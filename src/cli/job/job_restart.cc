@@ -5,6 +5,7 @@
 #include "cli/job/restart_follow.h"
 #include "cli/output/tables.h"
 #include "cli/requests/lookup.h"
+#include "cli/requests/reschedule.h"
 #include "cli/requests/wait.h"
 #include "outcome/task_failures.h"
 
@@ -129,6 +130,22 @@ Result<Plan> read_plan(const Context& context) {
     return plan;
 }
 
+Result<outcome::RestartedJob> select_groups(
+    const Context& context, Api& api, Doc job, const Plan& plan
+) {
+    outcome::RestartedJob out = describe_restarted_job(context, job, plan.groups, plan.tasks);
+    if (out.runs_on_every_node) {
+        NL_TRY(const Value nodes, api.find_if_allowed({"nodes"}));
+        for (const Doc node : Doc(nodes).list()) {
+            if (node["Status"].text() != "ready" ||
+                node["SchedulingEligibility"].text() != "eligible") {
+                out.ineligible_nodes.insert(node["ID"].text());
+            }
+        }
+    }
+    return out;
+}
+
 class Restart {
 public:
     Restart(Context& context, Api& api, FoundJob job, Plan plan)
@@ -168,15 +185,7 @@ public:
             );
         }
         const Doc current = Doc(versions_)["Versions"].at(0);
-        selected_ = describe_restarted_job(context_, current, plan_.groups, plan_.tasks);
-        if (selected_.runs_on_every_node) {
-            NL_TRY(const Value nodes, api_.find_if_allowed({"nodes"}));
-            for (const Doc node : Doc(nodes).list()) {
-                if (node["Status"].text() != "ready" || node["SchedulingEligibility"].text() != "eligible") {
-                    selected_.ineligible_nodes.insert(node["ID"].text());
-                }
-            }
-        }
+        NL_TRY(selected_, select_groups(context_, api_, current, plan_));
         if (chosen.empty()) {
             if (const auto dead =
                     outcome::judge_dead_instances(selected_, observe_allocations(all));
@@ -197,6 +206,7 @@ public:
         head(fmt::format(
             "Restarting {}", plural(static_cast<std::int64_t>(chosen.size()), "allocation")
         ));
+        put_unhealthy_first(chosen, observe_allocations(all));
         return batches(chosen);
     }
 
@@ -268,21 +278,94 @@ private:
         return true;
     }
 
+    outcome::InstanceState state_of(const Value* alloc) const {
+        const auto found = states_.find(Doc(*alloc)["ID"].text());
+        return found == states_.end() ? outcome::InstanceState::Serving : found->second;
+    }
+
+    /// Restarting those costs no capacity, and shows whether a restart helps.
+    void put_unhealthy_first(
+        std::vector<const Value*>& chosen, const outcome::Allocations& allocs
+    ) {
+        Map<int> sizes;
+        for (const outcome::Allocation& alloc : allocs) {
+            const auto group = selected_.groups.find(alloc.group);
+            if (group != selected_.groups.end() && !group->second.runs_to_completion &&
+                group->second.is_interrupted && alloc.is_wanted && !alloc.has_successor &&
+                ++sizes[alloc.group] > 1) {
+                replicated_.insert(alloc.group);
+            }
+        }
+        states_ = read_instance_states(
+            context_, api_, Doc(versions_)["Versions"], selected_, allocs, replicated_
+        );
+        for (const outcome::Allocation& alloc : allocs) {
+            if (replicated_.contains(alloc.group) && alloc.is_wanted && !alloc.has_successor &&
+                states_.at(alloc.id) == outcome::InstanceState::Crashed) {
+                crashed_.insert(outcome::instance_of(selected_, alloc));
+            }
+        }
+        std::ranges::stable_sort(chosen, {}, [this](const Value* alloc) {
+            return state_of(alloc);
+        });
+    }
+
+    /// Crashed instances get batches of their own, because the others may have to wait for them.
+    std::span<const Value* const> next_batch(std::span<const Value* const> rest) const {
+        const auto crashed =
+            static_cast<std::size_t>(std::ranges::count_if(rest, [this](const Value* alloc) {
+                return state_of(alloc) == outcome::InstanceState::Crashed;
+            }));
+        return rest.first(std::min(plan_.batch_size, crashed > 0 ? crashed : rest.size()));
+    }
+
+    /// Returns once the batch can stop without taking down a group that has crashed instances.
+    Result<void> protect_last_instances(
+        std::span<const Value* const> batch, std::span<const Value* const> later
+    ) {
+        Map<std::set<std::string>> leaving;
+        for (const Value* alloc : batch) {
+            leaving[Doc(*alloc)["TaskGroup"].text()].insert(Doc(*alloc)["ID"].text());
+        }
+        for (const auto& entry : leaving) {
+            const std::string& group = entry.first;
+            const bool has_later_serving = std::ranges::any_of(later, [&](const Value* alloc) {
+                return Doc(*alloc)["TaskGroup"].text() == group &&
+                       state_of(alloc) == outcome::InstanceState::Serving;
+            });
+            if (replicated_.contains(group) && !has_later_serving) {
+                NL_TRY_VOID(await_other_instance(
+                    context_,
+                    api_,
+                    Doc(versions_)["Versions"],
+                    selected_,
+                    group,
+                    {selected_, group, entry.second, crashed_},
+                    [this](const std::string& text) { explain(text); }
+                ));
+            }
+        }
+        return {};
+    }
+
     int batches(const std::vector<const Value*>& chosen) {
         std::vector<Problem> all;
         bool canceled = false;
-        for (std::size_t first = 0; first < chosen.size(); first += plan_.batch_size) {
+        std::span<const Value* const> rest(chosen);
+        for (std::size_t number = 1; !rest.empty(); ++number) {
             if (auto problem = active_deployment()) {
                 all.push_back(std::move(*problem));
                 break;
             }
-            const auto batch =
-                std::span(chosen).subspan(first, std::min(plan_.batch_size, chosen.size() - first));
+            const auto batch = next_batch(rest);
+            rest = rest.subspan(batch.size());
+            if (const auto allowed = protect_last_instances(batch, rest); !allowed) {
+                all.push_back({allowed.error().message});
+                break;
+            }
             if (plan_.batch_size > 1) {
                 head(fmt::format(
-                    "Restarting {} batch of {} allocations",
-                    ordinal(first / plan_.batch_size + 1),
-                    batch.size()
+                    "Restarting {} batch of {} allocations", ordinal(number), batch.size()
                 ));
             }
             std::vector<Problem> here = restart_batch(batch);
@@ -290,7 +373,7 @@ private:
                 here = early_crashes(batch);
             }
             all.insert(all.end(), here.begin(), here.end());
-            if (first + batch.size() == chosen.size()) {
+            if (rest.empty()) {
                 break;
             }
             if (const Next next = after_batch(here); next != Next::GoOn) {
@@ -578,6 +661,18 @@ private:
             short_id(alloc["ID"]),
             alloc["TaskGroup"].text()
         ));
+        if (alloc["ClientStatus"].text() == "failed" && job_of(alloc)["Type"].text() == "service") {
+            // Stopping it would not end its reschedule delay, which would hold up the rest.
+            const auto forced = reschedule_now(api_, job_.id, {alloc["ID"].text()});
+            if (forced) {
+                return await_replacement(
+                    alloc, static_cast<std::uint64_t>(Doc(*forced)["EvalCreateIndex"].integer())
+                );
+            }
+            if (forced.error().code != ErrorCode::PermissionDenied) {
+                return Problem{"Failed evaluate job: " + forced.error().message};
+            }
+        }
         const Query query = context_.query({{"no-shutdown-delay", "no_shutdown_delay"}});
         const auto stopped = api_.put({"allocation", alloc["ID"].text(), "stop"}, query);
         if (!stopped) {
@@ -711,6 +806,11 @@ private:
     Value versions_;
     outcome::RestartedJob selected_;
     std::set<std::string> watched_groups_;
+    /// The selected groups with several instances, and their allocations' states at the start.
+    std::set<std::string> replicated_;
+    Map<outcome::InstanceState> states_;
+    /// The instances of those groups that had crashed then.
+    std::set<std::string> crashed_;
 };
 
 /// Has the servers replace the allocations (server/updates/restarts.h), and waits for the result.
@@ -750,6 +850,15 @@ Result<int> restart_rolling(Context& context, Api& api, const std::string& job) 
     }
     if (Doc(restart)["Status"].text() != "complete") {
         return failure("The restart did not finish: {}", Doc(restart)["StatusDescription"].text());
+    }
+    NL_TRY_OR(const Value current, api.get({"job", job}), "Error checking the restarted job");
+    NL_TRY(const auto selected, select_groups(context, api, current, {}));
+    NL_TRY_OR(
+        const Value allocs, api.get({"job", job, "allocations"}), "Error checking the restarted job"
+    );
+    if (const auto dead = outcome::judge_dead_instances(selected, observe_allocations(allocs));
+        dead.has_failed()) {
+        return failure("{}", dead.reason);
     }
     context.line("Job restarted successfully!");
     return 0;
@@ -797,6 +906,9 @@ void add_job_restart_commands(Registry& registry) {
             "are stopped instead. Each batch waits until its tasks or their replacements run. "
             "Stops before the next\n"
             "batch if there is a deployment.\n\n"
+            "Unhealthy allocations go first. If some had crashed, the last one of their group that "
+            "serves is\n"
+            "restarted only once one of them serves again.\n\n"
             "With -rolling, the servers replace the allocations as the job's migrate block allows. "
             "In a group with\n"
             "canaries, each successor starts first, and the old allocation stays if it fails."
@@ -806,14 +918,17 @@ void add_job_restart_commands(Registry& registry) {
         .example("job restart -batch-size=20% -batch-wait=30s -on-error=fail web")
         .example("job restart -reschedule -group api -yes web")
         .bool_flag(
-            "all-tasks",
-            "Restart all tasks in lifecycle order, including those that have finished."
+            "all-tasks", "Restart all tasks in lifecycle order, including those that have finished."
         )
         .text_flag("batch-size", "The number or percentage (20%) of allocations per batch.", "1")
         .text_flag("batch-wait", "The time to wait between batches, or \"ask\" to prompt.", "0s")
         .list_flag("group", "Restart only this group.")
         .list_flag("task", "Restart only this task.")
-        .text_flag("on-error", "The action after an error: \"ask\" prompts, and \"fail\" stops immediately.", "ask")
+        .text_flag(
+            "on-error",
+            "The action after an error: \"ask\" prompts, and \"fail\" stops immediately.",
+            "ask"
+        )
         .bool_flag("no-shutdown-delay", "Do not wait for shutdown_delay.")
         .bool_flag("reschedule", "Stop allocations and have the scheduler replace them.")
         .bool_flag("rolling", "Replace the allocations without taking the service down.")

@@ -61,10 +61,8 @@ std::string first_check_problem(const Result<StringMap>& problems) {
     return problems->empty() ? "its checks have not run" : "";
 }
 
-/// Describes a check of the allocation that has not passed since `since`, or returns "".
-std::string read_check_problem(
-    Api& api, Doc versions, const outcome::Allocation& alloc, WallTime since = {}
-) {
+/// Describes a check of the allocation that does not pass, or returns "".
+std::string read_check_problem(Api& api, Doc versions, const outcome::Allocation& alloc) {
     // After a failed update, an instance may run a version with other checks.
     const auto own = std::ranges::find(versions.list(), alloc.version, [](Doc one) {
         return one["Version"].integer();
@@ -72,12 +70,12 @@ std::string read_check_problem(
     const Doc group =
         job_group(own == versions.list().end() ? versions.at(0) : Doc(*own), alloc.group);
     return observe_health_rule(group).has_checks
-               ? first_check_problem(read_check_problems(api, group, alloc.id, since))
+               ? first_check_problem(read_check_problems(api, group, alloc.id))
                : "";
 }
 
-/// The checks may concern a task that is not restarted, or the job may not count them as health.
-bool do_checks_judge_restart(Doc group, const std::set<std::string>& tasks) {
+/// A group serves during the restart of a helper, such as one that ships its logs.
+bool does_restart_interrupt(Doc group, const std::set<std::string>& tasks) {
     bool has_all_main_tasks = true;
     bool has_service_task = false;
     for (const Doc task : group["Tasks"].list()) {
@@ -85,8 +83,7 @@ bool do_checks_judge_restart(Doc group, const std::set<std::string>& tasks) {
         has_all_main_tasks &= is_restarted || !task["Lifecycle"].is_null();
         has_service_task |= is_restarted && !task["Services"].list().empty();
     }
-    return group["Update"]["HealthCheck"].text_or("checks") == "checks" &&
-           (has_all_main_tasks || has_service_task);
+    return has_all_main_tasks || has_service_task;
 }
 
 }  // namespace
@@ -183,12 +180,67 @@ outcome::RestartedJob describe_restarted_job(
             out.groups[name] = {
                 group["Count"].integer(),
                 group["Type"].text_or(type).ends_with("batch"),
-                observe_health_rule(group)
+                observe_health_rule(group),
+                does_restart_interrupt(group, tasks)
             };
-            out.groups[name].health.has_checks &= do_checks_judge_restart(group, tasks);
+            // The checks may concern a task that is not restarted, or may not count as health.
+            out.groups[name].health.has_checks &=
+                out.groups[name].is_interrupted &&
+                group["Update"]["HealthCheck"].text_or("checks") == "checks";
         }
     }
     return out;
+}
+
+Map<outcome::InstanceState> read_instance_states(
+    const Context& context,
+    Api& api,
+    Doc versions,
+    const outcome::RestartedJob& selected,
+    const outcome::Allocations& allocs,
+    const std::set<std::string>& groups
+) {
+    Map<outcome::InstanceState> out;
+    for (const outcome::Allocation& alloc : allocs) {
+        if (!groups.contains(alloc.group)) {
+            continue;
+        }
+        const outcome::RestartedGroup& group = selected.groups.at(alloc.group);
+        outcome::CheckProblems checks;
+        if (group.health.has_checks && alloc.runs()) {
+            checks[alloc.id] = read_check_problem(api, versions, alloc);
+        }
+        out[alloc.id] = outcome::state_of_instance(group, alloc, checks, context.env().now());
+    }
+    return out;
+}
+
+Result<void> await_other_instance(
+    const Context& context,
+    Api& api,
+    Doc versions,
+    const outcome::RestartedJob& selected,
+    const std::string& group,
+    outcome::LastInstanceJudge judge,
+    const std::function<void(const std::string&)>& say
+) {
+    outcome::Outcome result;
+    for (Wait wait(context.env(), &api, {.subject = "the start", .interval = kRestartResultPoll});
+         result.is_waiting() && wait.next_round();) {
+        NL_TRY_OR(
+            const Value allocs,
+            api.get({"job", selected.id, "allocations"}),
+            "Error checking the restarted instances"
+        );
+        const outcome::Allocations seen = observe_allocations(allocs);
+        const auto states = read_instance_states(context, api, versions, selected, seen, {group});
+        const std::string last = result.reason;
+        result = judge.judge(seen, states, wait.elapsed());
+        if (result.is_waiting() && result.reason != last) {
+            say(result.reason);
+        }
+    }
+    return result.has_failed() ? failure("{}", result.reason) : Result<void>();
 }
 
 Result<void> await_restarted_job(

@@ -34,6 +34,27 @@ outcome::RestartedJob describe_restarted_job(
     const std::set<std::string>& tasks
 );
 
+/// Returns the state of each allocation of the `selected` groups that are named in `groups`, by ID.
+Map<outcome::InstanceState> read_instance_states(
+    const Context& context,
+    Api& api,
+    Doc versions,
+    const outcome::RestartedJob& selected,
+    const outcome::Allocations& allocs,
+    const std::set<std::string>& groups
+);
+
+/// Waits until `judge` lets the restart stop the last instances of `group` that serve.
+Result<void> await_other_instance(
+    const Context& context,
+    Api& api,
+    Doc versions,
+    const outcome::RestartedJob& selected,
+    const std::string& group,
+    outcome::LastInstanceJudge judge,
+    const std::function<void(const std::string&)>& say
+);
+
 /// Waits for the final result. `versions` are the job's, newest first. `say` gets each new thing
 /// that it waits for.
 Result<void> await_restarted_job(
