@@ -64,6 +64,11 @@ bool was_released_by_write(const ValueChange& change, const Task& task) {
 
 }  // namespace
 
+bool waits_for_reschedule(const Allocation& alloc, std::int64_t index) {
+    return alloc.status == Allocation::Status::Failed && alloc.is_wanted && !alloc.has_successor &&
+           alloc.awaits_reschedule && !alloc.is_canary && alloc.create_index < index;
+}
+
 bool starts_with_value(const ValueChange& change, const Allocation& alloc) {
     const bool is_unjudged = alloc.is_healthy != true && alloc.rollout.is_healthy != true;
     return alloc.is_wanted && is_unjudged && alloc.create_index < change.index &&

@@ -32,6 +32,10 @@ struct ValueChange {
     std::string missing_item{};
 };
 
+/// Returns true if the allocation is older than the write at `index`, has failed, and is to be
+/// replaced after a delay.
+bool waits_for_reschedule(const Allocation& alloc, std::int64_t index);
+
 // The allocations belong to the groups of `change`.
 
 /// Returns true if the allocation waited for the variable, started with this value, and has not

@@ -1,6 +1,7 @@
 #include "cli/var/var_follow.h"
 
 #include "cli/follow/observe.h"
+#include "cli/requests/reschedule.h"
 #include "cli/requests/wait.h"
 #include "cli/var/item_use.h"
 #include "outcome/value_judge.h"
@@ -74,11 +75,19 @@ outcome::ValueChange describe_change(
 /// Follows a change through the allocations of one job.
 class JobFollower {
 public:
-    JobFollower(Context& context, Api& api, Doc job, const VariableChange& change)
+    /// `rescheduled` are the allocations that failed before the change, and are being replaced.
+    JobFollower(
+        Context& context,
+        Api& api,
+        Doc job,
+        const VariableChange& change,
+        std::set<std::string> rescheduled
+    )
         : context_(context),
           api_(api),
           change_(describe_change(context, job, change)),
-          judge_(change_) {}
+          judge_(change_),
+          rescheduled_(std::move(rescheduled)) {}
 
     /// Returns true when there is nothing more to wait for.
     Result<bool> poll() {
@@ -96,7 +105,10 @@ public:
         // count.
         followed_for_ =
             followed_for_ + kVariablePoll + std::min(context_.env().now() - began, kVariablePoll);
-        const outcome::ValueView view{observe_allocations(allocs), silent_node(allocs)};
+        outcome::ValueView view{observe_allocations(allocs), silent_node(allocs)};
+        std::erase_if(view.allocs, [this](const outcome::Allocation& alloc) {
+            return rescheduled_.contains(alloc.id);
+        });
         const outcome::Outcome result = judge_.judge(view, followed_for_);
         for (const outcome::Note& note : result.notes) {
             if (note.kind == outcome::Note::Kind::Warning) {
@@ -141,6 +153,7 @@ private:
     Api& api_;
     const outcome::ValueChange change_;
     outcome::ValueJudge judge_;
+    const std::set<std::string> rescheduled_;
     Duration followed_for_;
     /// The nodes that have answered since the write.
     std::set<std::string> reached_;
@@ -188,6 +201,46 @@ Result<Value::List> jobs_of_variable(Api& api, const std::string& path) {
     return out;
 }
 
+bool may_group_read_change(Doc job, Doc group, const VariableChange& change) {
+    const Value part = Value::Map{
+        {"Secrets", job["Secrets"].value()}, {"TaskGroups", Value::List(1, group.value())}
+    };
+    const std::string own = "nomad/jobs/" + job["ID"].text();
+    const bool has_path = change.path == own ||
+                          (change.path + "/").starts_with(own + "/" + group["Name"].text() + "/") ||
+                          names_variable(part, change.path);
+    return has_path && may_read_items(part, change.named);
+}
+
+/// A changed value may be the repair, so the instances that read it need not wait for their
+/// reschedule delay. Returns the allocations that are replaced for that reason.
+Result<std::set<std::string>> start_waiting_instances(
+    const Context& context, Api& api, Doc job, const VariableChange& change
+) {
+    std::set<std::string> groups;
+    for (const Doc group : job["TaskGroups"].list()) {
+        if (group["Type"].text() != "batch" && may_group_read_change(job, group, change)) {
+            groups.insert(group["Name"].text());
+        }
+    }
+    std::set<std::string> out;
+    if (groups.empty() || !keeps_running(job) || !change.is_strict || change.age) {
+        return out;
+    }
+    const std::string id = job["ID"].text();
+    NL_TRY(const Value allocs, api.find_if_allowed({"job", id, "allocations"}));
+    for (const outcome::Allocation& alloc : observe_allocations(allocs)) {
+        if (groups.contains(alloc.group) && outcome::waits_for_reschedule(alloc, change.index)) {
+            out.insert(alloc.id);
+        }
+    }
+    if (!out.empty()) {
+        NL_TRY_VOID(reschedule_now(api, id, out));
+        context.error("Replacing the failed instances of job \"{}\" without their delay.", id);
+    }
+    return out;
+}
+
 }  // namespace
 
 Result<int> follow_variable_change(Context& context, Api& api, const VariableChange& change) {
@@ -197,19 +250,33 @@ Result<int> follow_variable_change(Context& context, Api& api, const VariableCha
         }
         return 0;
     };
-    if (context.on("detach")) {
+    const bool detaches = context.on("detach");
+    const bool may_start_instances = change.is_strict && !change.age;
+    const auto jobs = detaches && !may_start_instances ? Result<Value::List>(Value::List())
+                                                       : jobs_of_variable(api, change.path);
+    if (!jobs && !detaches) {
+        return failure_of(jobs.error(), "The variable is stored, but its jobs cannot be followed");
+    }
+    if (!jobs) {
+        context.ui().warn("Failed instances keep their reschedule delay: " + jobs.error().message);
         return skip("-detach is set");
     }
     std::list<JobFollower> followers;
-    NL_TRY_OR(
-        const Value::List jobs,
-        jobs_of_variable(api, change.path),
-        "The variable is stored, but its jobs cannot be followed"
-    );
-    for (const Value& job : jobs) {
-        if (!groups_with_rollouts(job).empty()) {
-            followers.emplace_back(context, api, job, change);
+    for (const Value& job : *jobs) {
+        std::set<std::string> rescheduled;
+        if (auto started = start_waiting_instances(context, api, job, change)) {
+            rescheduled = std::move(*started);
+        } else {
+            context.ui().warn(
+                "Failed instances keep their reschedule delay: " + started.error().message
+            );
         }
+        if (!groups_with_rollouts(job).empty()) {
+            followers.emplace_back(context, api, job, change, std::move(rescheduled));
+        }
+    }
+    if (detaches) {
+        return skip("-detach is set");
     }
     if (followers.empty()) {
         return skip(

@@ -24,9 +24,10 @@ struct VariableChange {
     std::set<std::string> present{};
 };
 
-/// Waits while allocations are replaced because of the change, unless -detach is set. Returns at
-/// once for a job without change_mode "rollout", and if the caller may not read the job. Errors:
-/// the value made an allocation fail, or did not reach one.
+/// After a strict change, starts the instances that read it and wait for a reschedule. Then waits
+/// while allocations are replaced because of the change, unless -detach is set. Returns at once for
+/// a job without change_mode "rollout", and if the caller may not read the job. Errors: the value
+/// made an allocation fail, or did not reach one.
 Result<int> follow_variable_change(Context& context, Api& api, const VariableChange& change);
 
 }  // namespace nl::cli
