@@ -41,6 +41,34 @@ struct ScaleRequest {
     )
 };
 
+/// Returns true if a lower count takes back instances for which the deployment finds no room. The
+/// scaled version continues the update. It would also resume a paused one, and would replace
+/// canaries or ask for their promotion again, so those deployments are left alone.
+bool takes_back_waiting_count(
+    const model::Deployment& deployment,
+    const model::TaskGroup& group,
+    std::int64_t count,
+    const Context& context
+) {
+    const bool has_canaries_in_use =
+        std::ranges::any_of(deployment.task_groups, [](const auto& one) {
+            const model::DeploymentState& state = one.second;
+            return !state.placed_canaries.empty() && !(state.promoted && state.auto_promote);
+        });
+    if (count >= group.count || deployment.status != model::DeploymentStatus::Running ||
+        deployment.is_multiregion || has_canaries_in_use) {
+        return false;
+    }
+    for (const model::Evaluation& eval :
+         context.state.evals_of_job(deployment.namespace_, deployment.job_id)) {
+        if (eval.status == model::EvalStatus::Blocked &&
+            eval.failed_tg_allocs.contains(group.name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /// Returns Nomad's error response if the count is not allowed.
 std::optional<Response> scale_problem(
     const ScaleRequest& scale,
@@ -103,7 +131,8 @@ std::optional<Response> scale_problem(
     }
     const auto* deployment = context.state.latest_deployment(job.namespace_, job.id);
     if (deployment != nullptr && model::is_active(deployment->status) &&
-        deployment->job_create_index == job.create_index) {
+        deployment->job_create_index == job.create_index &&
+        !takes_back_waiting_count(*deployment, group, *scale.count, context)) {
         return text_response(400, "job scaling blocked due to active deployment");
     }
     return {};
