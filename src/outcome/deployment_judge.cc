@@ -35,6 +35,11 @@ bool is_unhealthy_or_failed(const Allocation& alloc) {
     return alloc.is_healthy == false || alloc.status == Allocation::Status::Failed;
 }
 
+/// Returns the prefix of the timers that measure for how long the allocation's checks have failed.
+std::string check_timers_of(const Allocation& alloc) {
+    return "check " + alloc.id + " ";
+}
+
 bool has_pending_task(const Allocation& alloc) {
     return alloc.status == Allocation::Status::Pending ||
            std::ranges::count(alloc.tasks, Task::State::Pending, &Task::state) > 0;
@@ -213,11 +218,16 @@ DeploymentJudge::Problem DeploymentJudge::problem_of(
     if (!has_lasted("runs " + alloc.id, alloc.runs(), kChecksMatterAfter) && !is_lost) {
         return std::nullopt;
     }
-    if (const auto check = view.failing_checks.find(alloc.id); check != view.failing_checks.end()) {
-        failing_.insert(alloc.id);
-        return problem_of_check(alloc, check->second, is_lost);
+    if (const auto read = view.checks.find(alloc.id); read != view.checks.end()) {
+        if (const std::optional<FailingCheck>& check = read->second) {
+            failing_.insert(alloc.id);
+            return problem_of_check(alloc, *check, is_lost);
+        }
+        failing_.erase(alloc.id);
+        // Separate failures must not add up.
+        const std::string timers = check_timers_of(alloc);
+        std::erase_if(since_, [&](const auto& timer) { return timer.first.starts_with(timers); });
     }
-    failing_.erase(alloc.id);
     if (is_lost) {
         return DeploymentOutcome{
             failed(
@@ -295,10 +305,10 @@ DeploymentJudge::Problem DeploymentJudge::problem_of_exits(const Allocation& all
 DeploymentJudge::Problem DeploymentJudge::problem_of_check(
     const Allocation& alloc, const FailingCheck& check, bool is_lost
 ) {
-    const std::string& id = alloc.id;
+    const std::string timer = check_timers_of(alloc);
     const std::int64_t code = check.status_code;
     if (has_lasted(
-            "port " + id, !check.port_mismatch.empty(), is_lost ? Duration{} : kRolloutGracePeriod
+            timer + "port", !check.port_mismatch.empty(), is_lost ? Duration{} : kRolloutGracePeriod
         )) {
         return DeploymentOutcome{failed(check.port_mismatch), Cause::Instance};
     }
@@ -308,8 +318,8 @@ DeploymentJudge::Problem DeploymentJudge::problem_of_check(
             : fmt::format("the health check of {} returned status {}", check.service, code);
     // A 5xx status or no response may only mean that the program is still starting.
     const bool is_wrong_path = code >= 300 && code < 500;
-    const bool is_broken = has_lasted("broken " + id, code == 500, kSlowStartPeriod);
-    if (is_lost || is_broken || has_lasted("path " + id, is_wrong_path, kRolloutGracePeriod)) {
+    const bool is_broken = has_lasted(timer + "broken", code == 500, kSlowStartPeriod);
+    if (is_lost || is_broken || has_lasted(timer + "path", is_wrong_path, kRolloutGracePeriod)) {
         show_logs(alloc);
         if (!is_wrong_path) {
             return DeploymentOutcome{failed(message), Cause::Application};
@@ -321,18 +331,19 @@ DeploymentJudge::Problem DeploymentJudge::problem_of_check(
             lacks_page ? Cause::MissingPage : Cause::Instance
         };
     }
-    if (has_lasted("error " + id, code >= 500, seconds(3)) &&
+    if (has_lasted(timer + "error", code >= 500, seconds(3)) &&
         note_once(fmt::format("The application responds with an error: {}.", message))) {
         show_logs(alloc);
     }
-    if (has_lasted("fails " + id, code == 0, kRolloutGracePeriod) && check.port_mismatch.empty()) {
+    if (has_lasted(timer + "fails", code == 0, kRolloutGracePeriod) &&
+        check.port_mismatch.empty()) {
         note_once(fmt::format(
             "Still waiting: {}. The application must listen on 0.0.0.0, on the port in $PORT.",
             message
         ));
     }
     // Servers such as Puma keep running while their workers crash.
-    if (has_lasted("silent " + id, code == 0, kSlowStartPeriod) &&
+    if (has_lasted(timer + "silent", code == 0, kSlowStartPeriod) &&
         note_once("The application has not responded yet. Its latest output:")) {
         show_logs(alloc);
     }

@@ -43,9 +43,9 @@ struct DeploymentView {
     /// Those of earlier versions.
     Allocations earlier{};
     Map<HealthRule> health{};
-    /// A failing check for each allocation that has one, by ID. Reading them costs a request, so
-    /// the caller reads only those for which DeploymentJudge::needs_checks is true.
-    Map<FailingCheck> failing_checks{};
+    /// For each allocation whose checks could be read, by ID: one that fails, if any does. That
+    /// costs a request, so the caller reads only those that DeploymentJudge::needs_checks names.
+    Map<std::optional<FailingCheck>> checks{};
 };
 
 struct DeploymentOutcome : Outcome {

@@ -4,8 +4,8 @@
 //   at SECONDS
 //   alloc ID STATUS WORD...   replaces that allocation; see allocation_of() for the words. `events`
 //                             lists KIND@TIME for its task, which is named after the group.
-//   change, deployment, check, steps, recovery, job, before, unanswered: see the scenario that
-//   reads them
+//   change, deployment, check, steps, recovery, job, before, unanswered, leaving: see the scenario
+//   that reads them
 
 #include "outcome/deployment_judge.h"
 #include "outcome/restart_judge.h"
@@ -203,10 +203,11 @@ struct DeploymentScenario : Observer {
         out.health["web"] = {};
         const ScenarioLine check = line_of("check");
         for (const Allocation& alloc : out.allocs) {
-            if (check.has("code") && judge->needs_checks(alloc, elapsed)) {
-                out.failing_checks[alloc.id] = {
+            if (judge->needs_checks(alloc, elapsed) && !check.has("unreadable")) {
+                FailingCheck failing{
                     "web", number_at(check, "code"), "refused", check.text("port")
                 };
+                out.checks[alloc.id] = check.has("code") ? std::optional(failing) : std::nullopt;
             }
         }
         return out;
@@ -229,6 +230,25 @@ struct DeploymentScenario : Observer {
 
 struct RestartScenario : Observer {
     std::optional<RestartJudge> judge;
+    std::optional<LastInstanceJudge> guard;
+
+    std::string judge_last_instance(const CheckProblems& checks) {
+        const ScenarioLine line = line_of("leaving");
+        RestartedJob job{"nomad-lite", "shop", 1};
+        job.groups["web"] = {2, false, {.has_checks = !line.has("unchecked")}};
+        if (!guard) {
+            const std::vector<std::string> crashed = line.list("crashed");
+            guard.emplace(
+                job, "web", std::set{line.name}, std::set(crashed.begin(), crashed.end())
+            );
+        }
+        Map<InstanceState> states;
+        for (const Allocation& alloc : allocs) {
+            states[alloc.id] =
+                state_of_instance(job.groups["web"], alloc, checks, time_at(0) + elapsed);
+        }
+        return show(guard->judge(allocs, states, elapsed));
+    }
 
     std::string run() {
         const Allocation before = allocation_of(line_of("before"));
@@ -240,6 +260,9 @@ struct RestartScenario : Observer {
         if (lines.contains("unanswered")) {
             const Allocation& now = allocs.at(0);
             return show(judge_unanswered_restart(before, now, checks.at(now.id), elapsed));
+        }
+        if (lines.contains("leaving")) {
+            return judge_last_instance(checks);
         }
         if (lines.contains("before")) {
             const std::string crash = crash_since_restart(before, allocs.at(0));

@@ -1,5 +1,6 @@
 #include "cli/deploy/rollout.h"
 
+#include "base/shell_quote.h"
 #include "cli/follow/observe.h"
 #include "cli/follow/task_log.h"
 #include "cli/requests/wait.h"
@@ -177,18 +178,18 @@ private:
             .allocs = allocs_,
             .earlier = earlier_,
             .health = std::move(health),
-            .failing_checks = read_checks(elapsed)
+            .checks = read_checks(elapsed)
         };
     }
 
-    Map<outcome::FailingCheck> read_checks(Duration elapsed) {
-        Map<outcome::FailingCheck> out;
+    Map<std::optional<outcome::FailingCheck>> read_checks(Duration elapsed) {
+        Map<std::optional<outcome::FailingCheck>> out;
         for (const outcome::Allocation& alloc : allocs_) {
             if (!judge_.needs_checks(alloc, elapsed)) {
                 continue;
             }
-            if (auto check = failing_check(alloc)) {
-                out.emplace(alloc.id, std::move(*check));
+            if (const auto checks = api_.probe({"client", "allocation", alloc.id, "checks"})) {
+                out.emplace(alloc.id, failing_check(alloc, *checks));
             }
         }
         return out;
@@ -294,7 +295,42 @@ private:
         return true;
     }
 
+    /// Describes a group that has room for only a part of its count, or returns "".
+    std::string excess_count(const std::string& why) const {
+        const auto& evaluations = Doc(evaluations_).list();
+        for (const Doc group : Doc(job_)["TaskGroups"].list()) {
+            const std::string name = group["Name"].text();
+            const auto is_instance = [&](const outcome::Allocation& alloc) {
+                return alloc.group == name && alloc.is_live() && !alloc.is_canary;
+            };
+            const auto placed = std::ranges::count_if(allocs_, is_instance) +
+                                std::ranges::count_if(earlier_, is_instance);
+            const bool is_blocked = std::ranges::any_of(evaluations, [&](Doc one) {
+                return one["Status"].text() == "blocked" && !one["FailedTGAllocs"][name].is_null();
+            });
+            if (is_blocked && placed > 0 && placed < group["Count"].integer() &&
+                group["Type"].text_or(Doc(job_)["Type"].text()) == "service") {
+                return fmt::format(
+                    "group {2} has a count of {1}, but no node can run more than the {0} that it "
+                    "has "
+                    "({3}). Add a node, or lower the count with `nomad-lite job scale {4} {5} {0}` "
+                    "and deploy again",
+                    placed,
+                    group["Count"].integer(),
+                    name,
+                    why,
+                    shell_word(deployed_.job),
+                    shell_word(name)
+                );
+            }
+        }
+        return "";
+    }
+
     std::unexpected<Error> no_place(const std::string& why) const {
+        if (const std::string excess = excess_count(why); !excess.empty()) {
+            return fail(ErrorCode::ResourceExhausted, "{}", excess);
+        }
         const auto running = for_display(running_version(api_, deployed_.job, deployed_.version));
         const bool has_canaries =
             std::ranges::any_of(Doc(deployment_)["TaskGroups"].map(), [](const auto& group) {
@@ -322,7 +358,11 @@ private:
     /// Fails the deployment, so that the servers revert immediately instead of at the deadline.
     std::unexpected<Error> give_up(const std::string& problem, bool lacks_page) {
         if (Doc(deployment_)["Status"].text() == "running") {
-            const auto failed = api_.put({"deployment", "fail", Doc(deployment_)["ID"].text()});
+            const auto failed = api_.put(
+                {"deployment", "fail", Doc(deployment_)["ID"].text()},
+                {},
+                Value::Map{{"MayRecover", true}}
+            );
             if (!failed && is_temporary(failed.error())) {
                 context_.ui().warn(
                     "The deployment may continue until its deadline: " + failed.error().message
@@ -350,9 +390,10 @@ private:
         return fmt::format("Change \"path\" in {}", file_.location_of("path"));
     }
 
-    std::optional<outcome::FailingCheck> failing_check(const outcome::Allocation& alloc) {
-        const Value checks = api_.get_for_display({"client", "allocation", alloc.id, "checks"});
-        const auto& all = Doc(checks).map();
+    std::optional<outcome::FailingCheck> failing_check(
+        const outcome::Allocation& alloc, Doc checks
+    ) {
+        const auto& all = checks.map();
         const auto failing = std::ranges::find_if(all, [](const auto& entry) {
             return Doc(entry.second)["Status"].text() == "failure";
         });

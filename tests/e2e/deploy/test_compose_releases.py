@@ -286,3 +286,29 @@ def test_the_runtime_reserves_only_a_free_gpu(project):
     assert holders(model=DB | plain) == (["model"], False)
     assert holders(api=plain, model=DB | plain) == (["model"], True)
     assert holders(model=DB | plain, trainer={"image": "local/app:1", "gpus": "all"}) == (["trainer"], True)
+
+
+def test_var_set_and_deploy_name_the_items_that_were_built_from_a_changed_name(project):
+    values = {"PASSWORD": "${PASSWORD}", "DATABASE_URL": "db://shop:${PASSWORD}@db", "ALIAS": "${QUEUE_URL}", "OTHER_TOKEN": "leaked"}
+    project.write({".env": "PASSWORD=leaked\nQUEUE_URL=mq://shop:${PASSWORD}@mq\n"}, app={"image": "local/app:1", "environment": values})
+    assert "built from" not in project.deploy("-detach")
+    changed = project.cli("var", "set", "-detach", f"nomad/jobs/{project.job}", "PASSWORD=rotated").stderr
+    for said in (changed, project.deploy("-detach")):
+        assert f"var set nomad/jobs/{project.job} ALIAS=VALUE DATABASE_URL=VALUE" in said
+        assert not re.search("OTHER_TOKEN|leaked|rotated", said)
+    edit(project.directory / ".env", "leaked", "rotated")
+    assert "built from" not in project.deploy("-detach")
+
+
+@long_test
+def test_a_count_that_finds_no_room_is_named_and_can_be_taken_back(project):
+    worker = {"image": "local/app:1", "mem_reservation": "7000m"}
+    project.write(worker=worker)
+    project.deploy()
+    project.cli("job", "scale", "-detach", project.job, "4")
+    until("the second worker", lambda: len(project.host.docker("ps", "-qf", "name=^worker-").split()) == 2)
+    project.write(worker=worker | {"image": "local/app:2"})
+    advice = re.search(r"`nomad-lite (job scale \S+ worker 2)`", project.deploy(code=2))
+    project.cli(*advice[1].split())
+    assert project.inside("worker", "cat /www/index.html") == "app 2"
+    assert "count of group worker changes from 2 to 1" in project.cli("job", "revert", project.job, "0").stderr
