@@ -1,6 +1,8 @@
 #include "cli/follow/monitor.h"
 
 #include "cli/follow/failure.h"
+#include "cli/follow/job_outage.h"
+#include "cli/job/release_content.h"
 #include "cli/output/tables.h"
 #include "cli/output/verdict_view.h"
 #include "cli/requests/wait.h"
@@ -173,21 +175,14 @@ private:
             "Error fetching job versions"
         );
         const auto without_counts = [&](std::int64_t index) {
-            Value::List out;
             for (const Doc version : Doc(history)["Versions"].list()) {
-                if (version["JobModifyIndex"].integer() != index) {
-                    continue;
-                }
-                out.push_back(version["Meta"].value());
-                for (const Doc group : version["TaskGroups"].list()) {
-                    Value::Map fields = group.map();
-                    fields.erase("Count");
-                    out.emplace_back(std::move(fields));
+                if (version["JobModifyIndex"].integer() == index) {
+                    return release_content(version);
                 }
             }
-            return out;
+            return Value::Map();
         };
-        const Value::List own = without_counts(evaluation["JobModifyIndex"].integer());
+        const Value::Map own = without_counts(evaluation["JobModifyIndex"].integer());
         return !own.empty() && own == without_counts(later);
     }
 
@@ -230,6 +225,19 @@ private:
                Doc(job)["CreateIndex"].integer() == Doc(deployment)["JobCreateIndex"].integer();
     }
 
+    /// The success of an earlier deployment says nothing about a job that is down now.
+    bool warn_of_outage_since_deployment(Doc evaluation) {
+        if (stops_job_) {
+            return false;
+        }
+        const Value deployment = api_.get_for_display({"deployment", deployment_});
+        return Doc(deployment)["Status"].text() == "successful" &&
+               Doc(deployment)["CreateIndex"].integer() < evaluation["CreateIndex"].integer() &&
+               warn_if_job_is_down(
+                   context_, api_, evaluation["JobID"].text(), evaluation["Namespace"].text()
+               );
+    }
+
     Result<int> finish(Doc evaluation, int link) {
         const std::string id = evaluation["ID"].text();
         const bool placed = evaluation["FailedTGAllocs"].map().empty();
@@ -256,6 +264,10 @@ private:
             return EvaluationMonitor(context_, api_).follow(next, link + 1);
         }
         NL_TRY(const bool has_deployment, is_own_deployment(evaluation));
+        if (has_deployment && warn_of_outage_since_deployment(evaluation)) {
+            // That deployment still decides the exit code, which scripts depend on.
+            return 0;
+        }
         if (has_deployment) {
             headline(fmt::format("Monitoring deployment \"{}\"", shown(deployment_)));
             const auto result = monitor_deployment(context_, api_, deployment_, "    ");

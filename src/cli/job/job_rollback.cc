@@ -1,38 +1,11 @@
 // `job rollback` reverts a job to the last version that worked.
 #include "cli/acl/policy_override.h"
 #include "cli/context.h"
+#include "cli/job/release_content.h"
 #include "cli/requests/lookup.h"
 
 namespace nl::cli {
 namespace {
-
-/// Scaling, stopping and reverting also create versions. They are equal in this form.
-Value::Map release_content(Doc version) {
-    Value::Map out = version.map();
-    for (const char* field :
-         {"Version",
-          "VersionTag",
-          "Stable",
-          "Stop",
-          "Status",
-          "StatusDescription",
-          "SubmitTime",
-          "CreateIndex",
-          "ModifyIndex",
-          "JobModifyIndex",
-          "NomadTokenID"}) {
-        out.erase(field);
-    }
-    Value::List groups;
-    for (const Doc group : version["TaskGroups"].list()) {
-        Value::Map fields = group.map();
-        fields.erase("Count");
-        fields.erase("Scaling");
-        groups.emplace_back(std::move(fields));
-    }
-    out["TaskGroups"] = std::move(groups);
-    return out;
-}
 
 /// `versions` starts with the current one. Returns null if there is no candidate.
 Doc rollback_target(Doc versions) {

@@ -1,5 +1,6 @@
 #include "cli/acl/policy_override.h"
 #include "cli/context.h"
+#include "cli/follow/job_outage.h"
 #include "cli/follow/monitor.h"
 #include "cli/follow/regions.h"
 #include "cli/job/job_changed.h"
@@ -49,6 +50,10 @@ Result<int> follow_workflow(Context& context, Api& api, const Value& job, Doc re
     }
     if (!Doc(run)["ExitCode"].is_null() &&
         reply["JobModifyIndex"].integer() < reply["EvalCreateIndex"].integer()) {
+        if (!has_ended_badly &&
+            warn_if_job_is_down(context, api, id, Doc(job)["Namespace"].text())) {
+            return 0;
+        }
         context.line(
             "Nothing has changed since version {}, whose run {}.\n`{} job again -all {}` runs "
             "every "
