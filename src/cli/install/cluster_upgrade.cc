@@ -1,5 +1,6 @@
 // `cluster upgrade` runs `install` on each machine in turn. It uses the operator's own ssh, so it
 // needs nothing from the agents but their addresses, and no API token gives root access.
+#include "agent/feature_level.h"
 #include "base/shell_quote.h"
 #include "base/strings.h"
 #include "cli/context.h"
@@ -278,6 +279,22 @@ Result<int> finalize_upgrade(Context& context) {
             status.error().code == ErrorCode::NotFound
                 ? "the leader runs an earlier version; run `nomad-lite cluster upgrade` first"
                 : status.error().message
+        );
+    }
+    // An earlier leader finalizes its own level, and reports that as a success.
+    const auto own_level = static_cast<std::int64_t>(agent::highest_feature_level());
+    std::vector<std::string> behind;
+    for (const Doc server : Doc(*status)["Servers"].list()) {
+        if (server["FeatureLevel"].integer() < own_level) {
+            behind.push_back(server["Name"].text());
+        }
+    }
+    if (Doc(*status)["FeatureLevel"].integer() < own_level) {
+        return failure(
+            "Error finalizing the upgrade: the cluster stays at feature level {}, because "
+            "these servers run an earlier version: {}; run `nomad-lite cluster upgrade` first",
+            Doc(*status)["FeatureLevel"].integer(),
+            behind.empty() ? "the leader" : fmt::format("{}", fmt::join(behind, ", "))
         );
     }
     context.line(
