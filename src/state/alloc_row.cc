@@ -298,6 +298,9 @@ model::Allocation AllocView::expand() const {
     for (const auto& [task, allocated] : alloc.allocated_resources->tasks) {
         model::Resources& one = alloc.task_resources[task];
         one.cpu = allocated.cpu ? allocated.cpu->cpu_shares : 0;
+        if (allocated.cpu && allocated.cpu->item_cores) {
+            one.cpu = allocated.cpu->item_cores->cpu_shares;
+        }
         one.memory_mb = allocated.memory ? allocated.memory->memory_mb : 0;
         one.memory_max_mb = allocated.memory ? allocated.memory->memory_max_mb : 0;
         one.networks = allocated.networks;

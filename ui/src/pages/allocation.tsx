@@ -274,7 +274,10 @@ function Usage({ alloc }: { alloc: Allocation }) {
   );
   const found: AllocUsage | undefined = history.data?.Allocs?.find((one) => one.AllocID === alloc.ID);
   const reserved = alloc.AllocatedResources?.Tasks ?? {};
-  const cpu = Object.values(reserved).reduce((sum, one) => sum + (one.Cpu?.CpuShares ?? 0), 0);
+  const cpu = Object.values(reserved).reduce(
+    (sum, one) => sum + (one.Cpu?.ItemCores?.CPUShares ?? one.Cpu?.CpuShares ?? 0),
+    0,
+  );
   const memory = Object.values(reserved).reduce((sum, one) => sum + (one.Memory?.MemoryMB ?? 0), 0);
   const seen = plain.data?.ResourceUsage;
   const samples = useRef({ times: [] as number[], cpu: [] as number[], memory: [] as number[] });
