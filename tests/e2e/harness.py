@@ -392,7 +392,7 @@ def unmount_leftovers(folder):
 def remove_leftovers_of_allocations(folder):
     """The control groups and network namespaces of tasks that were killed with their agent: hundreds in a run of the suite."""
     for alloc in map(os.path.basename, glob.glob(f"{folder}/*/alloc/*-*-*-*-*")):
-        for parent in ("*/nomad.slice", "nomad.slice/share.slice"):
+        for parent in ("*/nomad.slice*", "nomad.slice*/share.slice"):
             for group in glob.glob(f"/sys/fs/cgroup/{parent}/{alloc}.*"):
                 with contextlib.suppress(OSError):
                     os.rmdir(group)

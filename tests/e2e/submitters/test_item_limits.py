@@ -1,10 +1,14 @@
 """The cores and the memory of `job submit -here` items, next to a service."""
+import contextlib
 import os
 import re
+import subprocess
+import tempfile
 from pathlib import Path
 
 import pytest
 from batch_queue.test_job_submit import submit
+from engines import IMAGE, RealEngine, usable
 from harness import Cluster, until
 from team import own_cgroups
 
@@ -20,6 +24,20 @@ SERVICE = """job "web" {
       resources {
         cpu    = %d
         memory = 512
+      }
+    }
+  }
+}
+"""
+BUSY_SERVICE = """job "busy" {
+  group "busy" {
+    update { min_healthy_time = "1ms" }
+    task "busy" {
+      driver = "%s"
+      config {
+        %s
+        command = "/bin/sh"
+        args    = ["-c", "%s"]
       }
     }
   }
@@ -77,6 +95,40 @@ def test_the_weight_of_the_items_follows_their_number(agent, cgroups, tmp_path):
     until("the weight of one item", lambda: weight() == pytest.approx(half_core, abs=0.01))
     agent.cli("job", "stop", second)
     wait_running(agent, second, 0)
+
+
+@pytest.mark.parametrize("driver", ["raw_exec", "docker"])
+def test_an_item_keeps_about_a_quarter_of_a_contested_core(driver):
+    if driver == "docker" and usable(driver):
+        pytest.skip(usable(driver))
+    core, mark = min(os.sched_getaffinity(0)), os.urandom(4).hex()
+    with contextlib.ExitStack() as stack:
+        settings = options = ""
+        if driver == "docker":
+            engine = RealEngine(driver, stack.enter_context(tempfile.TemporaryDirectory()))
+            stack.callback(engine.stop)
+            engine.load_image()
+            settings, options = f'plugin "docker" {{\n config {{\n endpoint = "unix://{engine.socket}"\n}}\n}}\n', f'image = "{IMAGE}"\nnetwork_mode = "none"'
+        name = stack.enter_context(own_cgroups())
+        own = stack.enter_context(Cluster()).ready(settings, f'cgroup_parent = "{name}.slice"\n')
+        own.cli("job", "run", "-", input=BUSY_SERVICE % (driver, options, f"while :; do : service{mark}; done"))
+        job = here(own, "--", "/bin/sh", "-c", f"while :; do : item{mark}; done").stdout.strip()
+        service, item = (
+            int(until(kind, lambda kind=kind: subprocess.run(["pgrep", "-f", f"^/bin/sh -c .* {kind}{mark}"], capture_output=True, check=False).stdout))
+            for kind in ("service", "item")
+        )
+        os.sched_setaffinity(service, {core})
+        assert os.sched_getaffinity(item) == {core}
+
+        def ticks(process):
+            return sum(map(int, Path(f"/proc/{process}/stat").read_text().rsplit(")", 1)[1].split()[11:13]))
+        service_before, item_before = ticks(service), ticks(item)
+        until("two seconds of the service's CPU time", lambda: ticks(service) - service_before >= 2 * os.sysconf("SC_CLK_TCK"), 120)
+        item_ticks, service_ticks = ticks(item) - item_before, ticks(service) - service_before
+        for stopped in (job, "busy"):
+            own.cli("job", "stop", stopped)
+        # Containers of other tests share the weight of Docker's cgroup, which raises the item's part.
+        assert 0.1 < item_ticks / (item_ticks + service_ticks) < 0.5, (item_ticks, service_ticks)
 
 
 def test_default_items_leave_room_and_keep_their_limit(agent, tmp_path):

@@ -126,6 +126,23 @@ def test_an_item_waits_for_its_file_system_but_not_for_a_deleted_directory(lab):
     lab.here("one", "'exit 125'", code=125)
 
 
+def test_a_slow_account_lookup_delays_no_service(lab):
+    blocker = lab.detach("two", f"-cpus {CORES} 'sleep 1000'")
+    lab.wait_running("two", blocker)
+    job = lab.detach("one", "true")
+    # Opening a FIFO blocks until it has a writer, and only the check of a member reads this file.
+    lab.run("sh", "-ec", "mkfifo /run/slow; mount --bind /run/slow /etc/shadow")
+    try:
+        lab.cli("job", "stop", "-namespace", "user.two", blocker)
+        until("the item's start", lambda: any(one["TaskStates"] for one in lab.allocations("one", job)))
+        lab.run_sleeper("prompt")
+        until("the service", lambda: lab.running("prompt"))
+    finally:
+        lab.run("sh", "-ec", "umount --lazy /etc/shadow; : <> /run/slow")
+    lab.sh("one", f"nomad-lite job submit -attach {job}")
+    lab.cli("job", "stop", "prompt")
+
+
 def test_the_environment_is_stored_only_encrypted(lab):
     secret = os.urandom(15).hex()
     job = lab.detach("one", "'test -e repaired && printenv KEY > key || { echo error: $KEY >&2; exit 1; }'", before=f"KEY={secret}")
