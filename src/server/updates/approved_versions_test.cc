@@ -34,7 +34,6 @@ protected:
             } else if (release_of(version) == crashing) {
                 fate.ends_after = seconds(1);
             }
-            fate.healthy = release_of(version) != late;
             return fate;
         };
         group().update = model::UpdateStrategy{
@@ -110,14 +109,15 @@ protected:
         add_node();
     }
     model::Deployment latest() { return *cluster.snapshot().latest_deployment("default", "web"); }
-    /// Runs release "a", and then "b" until just after its deployment has failed.
-    void fail_with_late_release() {
+    /// Release "b" crashes until its deployment has failed, and is then repaired and started again.
+    void fail_and_repair() {
         group().update->progress_deadline = seconds(61);
         run("a");
-        late = "b";
-        run("b", seconds(64));
-        late.clear();
+        crashing = "b";
+        run("b", minutes(2));
         ASSERT_EQ(latest().status, model::DeploymentStatus::Failed);
+        crashing.clear();
+        admin.force_reschedule("web");
     }
     void add_migration_step() {
         model::TaskGroup step = sched::testing::make_job("web", "batch", 1).task_groups[0];
@@ -136,8 +136,6 @@ protected:
     testing::Operator admin{cluster};
     model::Job job = sched::testing::make_job("web", "service", 2);
     std::string crashing;
-    /// Its node finds this release unhealthy at the deadline, but its tasks run from then on.
-    std::string late;
 };
 
 TEST_F(ApprovedVersions, AHigherCountAddsInstancesOfTheApprovedVersion) {
@@ -447,7 +445,7 @@ TEST_F(ApprovedVersions, ASystemJobsNewConstraintsWaitForPromotion) {
 TEST_F(ApprovedVersions, AFailedVersionIsApprovedOnceAllItsInstancesAreHealthy) {
     group().update->canary = 0;
     group().update->max_parallel = 2;
-    fail_with_late_release();
+    fail_and_repair();
     cluster.fail_over();
     EXPECT_EQ(settled(), "b b");
     EXPECT_EQ(latest().status, model::DeploymentStatus::Successful);
@@ -463,25 +461,22 @@ TEST_F(ApprovedVersions, ASystemJobsFailedVersionIsApprovedToo) {
     make_system_job();
     group().update->canary = 0;
     group().update->max_parallel = 3;
-    group().update->progress_deadline = seconds(61);
-    run("a");
-    late = "b";
-    run("b", minutes(3));
-    late.clear();
+    fail_and_repair();
+    EXPECT_EQ(settled(), "b b b");
     add_node();
     EXPECT_EQ(settled(), "b b b b");
 }
 
 TEST_F(ApprovedVersions, AFailedVersionThatOnlySomeInstancesRunIsNotApproved) {
     group().update->canary = 0;
-    fail_with_late_release();
+    fail_and_repair();
     EXPECT_EQ(settled(), "a b");
     EXPECT_EQ(latest().status, model::DeploymentStatus::Failed);
 }
 
 TEST_F(ApprovedVersions, AFailedCanaryIsNotApproved) {
     group().update->canary = 2;
-    fail_with_late_release();
+    fail_and_repair();
     EXPECT_EQ(settled(), "a a");
     EXPECT_EQ(latest().status, model::DeploymentStatus::Failed);
 }
