@@ -15,6 +15,7 @@
 #include "cli/submit/submitter_environment.h"
 #include "drivers/files/file_times.h"
 #include "io/entropy.h"
+#include "model/runs/explicit_limit.h"
 #include "model/runs/submitted.h"
 
 #include <algorithm>
@@ -386,7 +387,8 @@ Result<void> record_explicit_limit(Api& api, Doc job, const ItemLimits& limits) 
     }
     const Value::Map event{
         {"Target", Value::Map{{"Group", job["TaskGroups"].at(0)["Name"].text()}}},
-        {"Message", std::string(model::kExplicitParallelMessage)}
+        {"Message", std::string(model::kExplicitParallelMessage)},
+        {"Meta", Value::Map{{model::kExplicitParallelMeta, true}}}
     };
     NL_TRY_VOID(api.put({"job", job["ID"].text(), "scale"}, {}, event));
     return {};

@@ -1,6 +1,7 @@
 #include "sched/place/items_per_core.h"
 
 #include "model/node_problems.h"
+#include "model/runs/explicit_limit.h"
 #include "model/runs/submitted.h"
 #include "sched/feasible/feasible.h"
 
@@ -15,12 +16,13 @@ bool runs_one_item_per_core(const state::Snapshot& snapshot, const model::Job& j
     }
     const model::TaskGroup& group = job.task_groups[0];
     const state::ScalingEventsRow* events = snapshot.scaling_events(job.namespace_, job.id);
+    const auto marks_limit = [](const model::ScalingEvent& event) {
+        const bool is_of_earlier_release = event.meta.empty();
+        return is_of_earlier_release ? event.message == model::kExplicitParallelMessage
+                                     : event.meta.contains(model::kExplicitParallelMeta);
+    };
     const bool is_explicit = events != nullptr && events->groups.contains(group.name) &&
-                             std::ranges::count(
-                                 events->groups.at(group.name),
-                                 model::kExplicitParallelMessage,
-                                 &model::ScalingEvent::message
-                             ) > 0;
+                             std::ranges::any_of(events->groups.at(group.name), marks_limit);
     return !is_explicit && group.max_parallel > 0 &&
            limit->second == std::to_string(group.max_parallel);
 }
