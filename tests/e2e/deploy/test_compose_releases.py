@@ -2,11 +2,12 @@
 
 import json
 import re
+import subprocess
 
 import pytest
 from compose_site import docker_site, without_free_memory
 from deploy_support import edit, write
-from harness import earlier_release, until
+from harness import BINARY, earlier_release, until
 from private_network import long_test
 
 MIGRATE = {"image": "local/app:1", "command": ["sh", "-c", "echo $$(cat /migrations/*) >> /rows/runs"], "volumes": ["./migrations:/migrations:ro", "rows:/rows"]}
@@ -312,3 +313,22 @@ def test_a_count_that_finds_no_room_is_named_and_can_be_taken_back(project):
     project.cli(*advice[1].split())
     assert project.inside("worker", "cat /www/index.html") == "app 2"
     assert "count of group worker changes from 2 to 1" in project.cli("job", "revert", project.job, "0").stderr
+
+
+@pytest.mark.parametrize("is_explicit", [False, True])
+def test_a_one_off_command_drops_only_the_runtimes_gpu_that_its_job_holds(project, is_explicit):
+    """The engine has no such runtime, so a template keeps the tasks from starting."""
+    server, name = project.site.server, f"gpu-{int(is_explicit)}"
+    task = {"Name": "t", "Driver": "docker", "Config": {"image": "local/app:1", "runtime": "nvidia"}, "Resources": {"Devices": [{"Name": "nvidia/gpu"}]},
+            "Templates": [{"EmbeddedTmpl": '{{ nomadVar "nomad/jobs" }}', "DestPath": "local/absent"}]}
+    source = 'job "j" {\ngroup "g" {\ntask "t" {\nresources {\n' + 'device "nvidia/gpu" {}\n' * is_explicit + "}\n}\n}\n}\n"
+    server.api("/v1/jobs", "PUT", {"Job": {"ID": name, "TaskGroups": [{"Name": "g", "Tasks": [task]}]}, "Submission": {"Source": source, "Format": "hcl2"}})
+    until("the service to hold the GPU", lambda: server.api(f"/v1/job/{name}/allocations"))
+    with subprocess.Popen([*server.before, BINARY, "job", "run-once", name, "true"], env=server.environment, stderr=subprocess.PIPE, text=True) as command:
+        child = until("the command's job", lambda: server.api(f"/v1/jobs?prefix={name}/run-"))[0]["ID"]
+        devices = server.api(f"/v1/job/{child}")["TaskGroups"][0]["Tasks"][0]["Resources"]["Devices"]
+        command.terminate()
+        said = command.stderr.read()
+    for job in (child, name):
+        server.api(f"/v1/job/{job}", "DELETE")
+    assert (bool(devices), "without a GPU" in said) == (is_explicit, not is_explicit)
