@@ -1,7 +1,8 @@
 """The drill's repairs. Each trial takes a service down, finishes or interrupts the command, and then repairs it as a user would.
 
 The rules: exit code 0 means that the service works, and a correct repair takes effect about as fast as on a healthy service.
-The seeds in NL_DRILL_SEEDS choose the kind of fault and the interruptions.
+Ordinary operations follow each repair, and must leave the repaired version and image serving.
+The seeds in NL_DRILL_SEEDS choose the kind of fault, the interruptions and those operations.
 """
 
 import contextlib
@@ -14,6 +15,9 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from compose_site import docker_site
+from deploy_support import write
+from engines import current_docker
 from faulty_proxy import Fault, FaultyProxy
 from harness import BINARY, Cluster, slowdown, until
 
@@ -22,7 +26,11 @@ SEEDS = os.environ.get("NL_DRILL_SEEDS", "1").split()
 # On a healthy service, each of the commands takes up to 7 seconds.
 REPAIRED_WITHIN = 20
 HEALTHY_DEADLINE = 20
-TRIALS_AT_ONCE = 6
+TRIALS_AT_ONCE = 7
+IMAGE = "127.0.0.1:5000/shop:1"
+# The arguments of `job` that precede the job's name, and those that follow it.
+OPERATIONS = [("restart -yes -on-error=fail", ""), ("restart -rolling", ""), ("restart -yes -on-error=fail -reschedule", ""), ("scale", "web 2")]
+OPERATIONS_PER_REPAIR = len(OPERATIONS) if "NL_DRILL_SEEDS" in os.environ else 1
 # The version, the value or the file can make it crash, or run without listening.
 SCRIPT = """inputs="$VERSION $VALUE $(cat $DIRECTORY/file)"
 echo "$inputs" | tee local/index.html >> $DIRECTORY/starts
@@ -31,11 +39,16 @@ exec busybox httpd -f -p $NOMAD_ADDR_http -h local
 """
 
 
+def ordinary_operations(generator, job):
+    for before, after in generator.sample(OPERATIONS, OPERATIONS_PER_REPAIR):
+        yield "job", *before.split(), job, *after.split()
+
+
 class Service:
     def __init__(self, agent, directory, seed):
         self.agent, self.directory, self.name = agent, directory, directory.name.replace("_", "-")
         self.url, self.variable = "http://" + agent.addresses()["http"], f"nomad/jobs/{self.name}"
-        generator = random.Random(f"{seed}/{self.name}")
+        self.generator = generator = random.Random(f"{seed}/{self.name}")
         self.fault, self.is_interrupted = generator.choice(("crashes", "deaf")), generator.random() < 0.5
         self.group, self.other_groups, self.items = {}, [], "{{ .VALUE }}"
         directory.mkdir()
@@ -54,6 +67,7 @@ class Service:
             "Networks": [{"DynamicPorts": [{"Label": "http"}]}],
             "Services": [{"Name": self.name, "Provider": "nomad", "PortLabel": "http", "Checks": [{"Type": "tcp", "Interval": S, "Timeout": S}]}],
             "Update": {"MinHealthyTime": S, "HealthyDeadline": HEALTHY_DEADLINE * S, "ProgressDeadline": (HEALTHY_DEADLINE + 1) * S},
+            "Migrate": {"MinHealthyTime": S},
             "RestartPolicy": {"Attempts": 100, "Delay": 2 * S, "Interval": 3600 * S},
             "Tasks": [task(SCRIPT) | {"Env": {"VERSION": name, "DIRECTORY": str(self.directory)}, "Templates": [template]}],
         }
@@ -112,7 +126,14 @@ class Service:
     def repair(self, command, page):
         output = self.must(command)
         until(f"the page {page!r} after `{' '.join(command)}`", lambda: page in self.pages(), 2 * slowdown())
+        self.carry_on(page, *ordinary_operations(self.generator, self.name))
         return output
+
+    def carry_on(self, page, *commands):
+        for command in commands:
+            self.must(command)
+            pages = until(f"a page after `{' '.join(command)}`", self.pages, REPAIRED_WITHIN * slowdown())
+            assert set(pages) == {page}, f"`{' '.join(command)}` has changed the page {page!r} to {pages}"
 
     def wait_for_the_variable(self):
         self.agent.cli("job", "run", "-detach", *self.version("good")[2:])
@@ -161,8 +182,10 @@ def dead_group_then_advice(service):
     service.write_file("fixed")
     service.must(service.restart("-group=cache"))
     assert "job eval -force-reschedule" in service.must_fail(service.restart())
+    assert "job eval -force-reschedule" in service.must_fail(("job", "restart", "-rolling", service.name))
     service.must(("job", "eval", "-force-reschedule", service.name))
     until("the replacement", service.pages)
+    service.carry_on("good good fixed", *ordinary_operations(service.generator, service.name))
 
 
 def version_then_pipeline(service):
@@ -209,6 +232,39 @@ def first_items_one_by_one(service):
     service.repair(("var", "set", service.variable, "KEY=key"), "good goodkey good")
 
 
+def version_then_missing_item(service):
+    service.start()
+    service.items = "{{ .VALUE }}{{ if not .KEY }}deaf{{ end }}"
+    service.group = {"Update": {"MinHealthyTime": S, "HealthyDeadline": 8 * S, "ProgressDeadline": 9 * S}}
+    service.must_fail(service.version("new"))
+    service.must(("var", "set", service.variable, "KEY=key"))
+    service.carry_on("new good good", ("job", "restart", "-rolling", service.name), *ordinary_operations(service.generator, service.name))
+
+
+def value_then_correction_during_the_delay(service):
+    service.give_up_after_a_crash()
+    service.group["ReschedulePolicy"] = {"Delay": 600 * S, "Unlimited": True}
+    service.start()
+    service.take_down(service.value(service.fault))
+    service.agent.api().wait_allocs(service.name, lambda allocs: any(one["FollowupEvalID"] for one in allocs))
+    starts = (service.directory / "starts").read_text()
+    service.must_fail(service.value(service.fault))
+    assert "successful" not in service.run(service.version("good")).stdout
+    assert (service.directory / "starts").read_text() == starts, "an unchanged value has started an instance"
+    service.repair(service.value("fixed"), "good fixed good")
+
+
+def file_then_repeat_with_two_instances(service):
+    service.fault, service.group = "crashes", {"Count": 2}
+    service.break_the_file()
+    until("the crash", lambda: any(one["TaskStates"]["t"]["State"] == "pending" and one["TaskStates"]["t"]["Events"][-1]["Type"] == "Restarting"
+                                   for one in service.agent.api().get(f"/v1/job/{service.name}/allocations")))
+    service.must_fail(service.restart("-batch-size=100%"))
+    assert service.pages() == ["good good good"], "the last instance that served was stopped"
+    service.write_file("fixed")
+    service.repair(service.restart(), "good good fixed")
+
+
 def restart_through_a_proxy(service):
     service.group = {"Count": 2}
     service.start()
@@ -223,6 +279,7 @@ def restart_through_a_proxy(service):
 
 
 TRIALS = [value_then_correction, file_then_repeat, first_value_then_correction, version_then_pipeline, version_then_revert, version_then_no_deployment,
+          version_then_missing_item, value_then_correction_during_the_delay, file_then_repeat_with_two_instances,
           restart_through_a_proxy, dead_group_then_advice, file_then_restart, file_then_reschedule, first_items_one_by_one]
 
 
@@ -242,3 +299,49 @@ def test_a_correct_repair_takes_effect_at_once(seed, tmp_path):
         violations = "".join(pool.map(attempt, TRIALS))
     if violations:
         pytest.fail(violations, pytrace=False)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_revert_after_a_prune_serves_its_own_image(seed, tmp_path):
+    """All releases share one local tag. Even seeds use the containerd image store."""
+    generator, has_containerd_store = random.Random(seed), int(seed) % 2 == 0
+    if has_containerd_store and not current_docker():
+        pytest.skip("the current Docker could not be fetched")
+    with docker_site("a", containerd_store=has_containerd_store) as (site, (host,)):
+        project = write(tmp_path / "shop", {"compose.yaml": json.dumps({"services": {"web": {"image": IMAGE, "restart": "always"}}})})
+
+        def serving():
+            return host.docker("ps", "-qf", "name=^web-").split()
+
+        def tagged_at():
+            return site.server.api("/v1/engines/query", "PUT", {"Images": [IMAGE]})["Nodes"][0]["Images"][IMAGE]["Tagged"]
+
+        def must_serve(edition, command):
+            host.run(BINARY, *command)
+            until("the replaced containers to end", lambda: all(one["ClientStatus"] != "running" or one["DesiredStatus"] == "run"
+                                                                for one in site.server.api("/v1/job/shop/allocations")))
+            pages = {host.inside(one, "cat /www/index.html") for one in serving()}
+            assert pages == {edition}, f"after `{' '.join(command)}`, {pages} serves"
+            host.docker("image", "prune", "-f")
+
+        for edition in ("good", "faulty"):
+            host.make_image(IMAGE, edition)
+            built = tagged_at()
+            must_serve(edition, ("deploy", str(project)))
+            assert tagged_at() == built, "the private tag makes this copy look newer than a later build on another node"
+        must_serve("good", generator.choice((("job", "revert", "shop", "0"), ("job", "rollback", "shop"))))
+        for command in ordinary_operations(generator, "shop"):
+            must_serve("good", command)
+
+        host.docker("image", "prune", "-af")
+        host.make_image(IMAGE, "newest")
+        before = serving()
+        assert "no node has it any more" in host.run(BINARY, "job", "revert", "shop", "1", code=1).stderr
+        assert serving() == before
+        if "NL_DRILL_SEEDS" in os.environ and not has_containerd_store:
+            host.run(BINARY, "job", "stop", "shop")
+            until("the containers to go", lambda: not host.docker("ps", "-aqf", "name=^web-"))
+            host.docker("image", "prune", "-af")
+            host.make_image(IMAGE, "fallback")
+            must_serve("fallback", ("job", "start", "shop"))
+            assert "lacks the image that this version was deployed with" in json.dumps(site.server.api("/v1/job/shop/allocations"))
