@@ -1,5 +1,6 @@
 #include "api/backups/cluster_backup.h"
 
+#include "api/backups/backup_status.h"
 #include "api/backups/uncovered_mounts.h"
 #include "api/cluster/cluster_ca.h"
 #include "api/cluster/internal_record.h"
@@ -274,9 +275,14 @@ bool has_volume_newer_than_state_backup(const ClusterBackupRecord& record, const
         return false;
     }
     for (const model::HostVolume& volume : context.state.host_volumes()) {
-        // A volume from before the clock was set back would make every backup outdated.
-        const std::string created = cluster_backup_id(WallTime{volume.create_time});
-        if (created < record.state_backup || created >= cluster_backup_id(context.wall)) {
+        const auto schedule = backup_schedule(
+            context, {volume.namespace_, "host", volume.name, volume.node_id, false, volume.id}
+        );
+        const std::string changed = cluster_backup_id(
+            WallTime{std::max(volume.create_time, schedule ? schedule->submit_time : 0)}
+        );
+        // A change from before the clock was set back would make every backup outdated.
+        if (changed < record.state_backup || changed >= cluster_backup_id(context.wall)) {
             continue;
         }
         const auto known =
