@@ -100,7 +100,7 @@ struct HealthyInstances {
             return false;
         }
         const bool is_proven_by_node =
-            rollout || (is_marked && started <= alloc.details().deployment_status->timestamp);
+            rollout || (is_marked && started <= alloc.deployment_status()->timestamp);
         if (!is_proven_by_node) {
             min_healthy_time = std::max(min_healthy_time, rule.min_healthy_time);
         }
