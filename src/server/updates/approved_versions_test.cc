@@ -457,6 +457,20 @@ TEST_F(ApprovedVersions, AFailedVersionIsApprovedOnceAllItsInstancesAreHealthy) 
     EXPECT_EQ(settled(), "b b");
 }
 
+TEST_F(ApprovedVersions, AFailedVersionIsApprovedIfItsOtherInstanceWasHealthyAllAlong) {
+    group().update->canary = 0;
+    group().update->progress_deadline = seconds(61);
+    run("a");
+    run("b", seconds(1));
+    crashing = "b";
+    EXPECT_EQ(settled(), "b");
+    ASSERT_EQ(latest().status, model::DeploymentStatus::Failed);
+    crashing.clear();
+    admin.force_reschedule("web");
+    EXPECT_EQ(settled(), "b b");
+    EXPECT_EQ(latest().status, model::DeploymentStatus::Successful);
+}
+
 TEST_F(ApprovedVersions, ASystemJobsFailedVersionIsApprovedToo) {
     make_system_job();
     group().update->canary = 0;
