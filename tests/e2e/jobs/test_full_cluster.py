@@ -51,10 +51,9 @@ def test_a_bad_secret_and_a_restart_end_with_the_way_back():
         refused = agent.cli("var", "set", "nomad/jobs/web", "WORD=bad", check=False)
         assert refused.returncode == 1
         assert "had to stop first" in refused.stderr and "job eval -force-reschedule web" in refused.stderr
-        for value in "bad", "good":
-            down = agent.cli("var", "set", "nomad/jobs/web", f"WORD={value}", check=False)
-            assert down.returncode == 1 and "The variable is stored" in down.stderr and "job eval -force-reschedule web" in down.stderr
-        agent.cli("job", "eval", "-detach", "-force-reschedule", "web")
+        down = agent.cli("var", "set", "nomad/jobs/web", "WORD=bad", check=False)
+        assert down.returncode == 1 and "The variable is stored" in down.stderr and "job eval -force-reschedule web" in down.stderr
+        assert "is healthy with the new value" in agent.cli("var", "set", "nomad/jobs/web", "WORD=good").stderr
         agent.api().wait_allocs("web", running)
         agent.cli("var", "set", "nomad/jobs/web", "WORD=good")
         assert "Not waiting" in agent.cli("var", "set", "nomad/jobs/absent", "WORD=bad").stderr
@@ -286,3 +285,50 @@ def test_the_status_names_the_command_that_gives_up_a_sticky_disk(two_nodes):
     api.wait("the advice", "/v1/job/db/verdict", lambda verdict: f"alloc stop -abandon-disk {alloc['ID']}" in verdict["Help"])
     two_nodes.cli("alloc", "stop", "-detach", "-abandon-disk", alloc["ID"])
     api.wait_allocs("db", lambda allocs: [a for a in running(allocs) if a["NodeID"] != alloc["NodeID"]])
+
+
+def test_scaling_takes_back_a_waiting_count_but_leaves_canaries_alone():
+    with Cluster() as cluster:
+        agent = cluster.ready(client="memory_total_mb = 1000\n")
+        api, manual = agent.api(), {"MinHealthyTime": S, "Canary": 1}
+        deploy(api, service("web", 350, Update=manual))
+        agent.cli("job", "scale", "-detach", "web", "4")
+        api.wait("the wait for room", "/v1/job/web/evaluations", lambda evals: any(one["Status"] == "blocked" for one in evals))
+        assert "active deployment" in agent.cli("job", "scale", "web", "5", check=False).stderr
+        agent.cli("job", "scale", "web", "1")
+
+        api.put("/v1/jobs", {"Job": service("web", 350, {"Env": {"RELEASE": "2"}}, Update=manual)})
+        waiting = api.wait("the canary", "/v1/job/web/deployment", lambda d: d["TaskGroups"]["g"]["PlacedCanaries"] and d)
+        assert "active deployment" in agent.cli("job", "scale", "web", "0", check=False).stderr
+        now = api.get("/v1/job/web/deployment")
+        assert (now["ID"], now["Status"], now["TaskGroups"]["g"]["Promoted"]) == (waiting["ID"], "running", False)
+
+
+def test_a_changed_value_starts_only_the_waiting_instances_that_read_it():
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        agent.cli("var", "put", "nomad/jobs/web", "WORD=bad")
+        delayed = {"Update": {"MaxParallel": 0}, "ReschedulePolicy": {"Delay": 600 * S, "Unlimited": True}}
+        job = service("web", 32, {"Templates": [word_from("nomad/jobs/web") | {"ChangeMode": "restart"}]}, **delayed)
+        job["TaskGroups"].append(service("web", 32, {"Env": {"WORD": "bad"}}, Name="other", **delayed)["TaskGroups"][0])
+        agent.api().put("/v1/jobs", {"Job": job})
+        agent.api().wait_allocs("web", lambda allocs: [bool(one["FollowupEvalID"]) for one in allocs] == [True, True])
+        for item in "WORD=bad", "UNUSED=1":
+            assert "Replacing" not in agent.cli("var", "set", "nomad/jobs/web", item).stderr
+        agent.cli("var", "set", "-detach", "nomad/jobs/web", "WORD=good")
+        allocs = agent.api().wait_allocs("web", lambda allocs: running(allocs) and allocs)
+        assert sorted(one["TaskGroup"] for one in allocs) == ["g", "g", "other"]
+
+
+def test_a_version_that_passes_its_check_after_the_deadline_is_approved(tmp_path):
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        check = {"Type": "script", "TaskName": "t", "Command": "/bin/test", "Args": ["-e", str(tmp_path / "ready")], "Interval": S, "Timeout": S}
+        update = {"MinHealthyTime": S, "HealthyDeadline": 2 * S, "ProgressDeadline": 3 * S}
+        agent.api().put("/v1/jobs", {"Job": service("web", 32, {"KillTimeout": S}, Services=[{"Name": "web", "Provider": "nomad", "Checks": [check]}], Update=update)})
+        agent.api().wait("the failure", "/v1/job/web/deployment", lambda d: d and d["Status"] == "failed")
+        (tmp_path / "ready").touch()
+        agent.api().wait("the approval", "/v1/job/web/deployment", lambda d: d["Status"] == "successful")
+        # The node's reports still have its result from the deadline.
+        agent.cli("job", "restart", "web")
+        assert [one["DeploymentStatus"]["Healthy"] for one in running(agent.api().get("/v1/job/web/allocations"))] == [True]
