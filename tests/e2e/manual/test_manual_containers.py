@@ -80,10 +80,14 @@ def deploying():
         BRANCH, *page("deploy.md", since="Previewing a branch", until="Other kinds of directory"),
         "visit -H 'Host: shop-fix-cart.apps.example.org' localhost",
         "docker save -o shop.tar localhost/nomad-lite/shop", *page("images.md"),
+        # A web server under the name of the page's image.
+        "echo from the image > ../image/www/index.html",
+        """tar -C ../image -c . | docker import -c 'STOPSIGNAL SIGKILL' -c 'CMD ["/bin/httpd", "-f", "-h", "/www"]' - nginx:1.27""",
         # Each transcript runs in a separate directory.
         'mkdir "$HOME"/{site,report}; echo from the site > ../site/index.html; touch ../report/report.py',
         *page("deploy.md", since="Other kinds of directory",
-              filled_in=[("nomad-lite deploy -host", "cd ../site; nomad-lite deploy -host"),
+              filled_in=[("nomad-lite deploy -name docs", "mkdir ../docs; cd ../docs; nomad-lite deploy -name docs"),
+                         ("nomad-lite deploy -host", "cd ../site; nomad-lite deploy -host"),
                          ("nomad-lite deploy -schedule", "cd ../report; nomad-lite deploy -schedule")]),
         "visit -H 'Host: www.example.org' localhost",
         'mkdir "$HOME/blog" && cd "$HOME/blog" && cp ../shop/{Dockerfile,index.html} .', *page("deploy-data.md"),
@@ -110,6 +114,7 @@ def test_the_pages_run(monkeypatch):
     for wanted in (
         "\nfrom the database\n", "\nin a container\n", "\nvisits: 1\n", "\nhttp://shop.apps.example.org/\n", "\nfrom the Dockerfile\n",
         "\nhttp://shop-fix-cart.apps.example.org/\n", "\nremote: http://shop.apps.example.org/", "\nfrom git\n", '"shop:1"',
-        "report, version 0: runs at 30 3 * * *", "from the site\n", "\nMy first note\n", " notes_data ", "\nhttp://blog.apps.example.org/\n", "\npostgres",
+        "report, version 0: runs at 30 3 * * *", "from the site\n", "\nMy first note\n", " notes_data ", "\nhttp://docs.apps.example.org/\n",
+        "\nhttp://blog.apps.example.org/\n", "\npostgres",
     ):
         assert wanted in said, f"{wanted}\n{said}"
