@@ -82,7 +82,7 @@ def deploying():
         "docker save -o shop.tar localhost/nomad-lite/shop", *page("images.md"),
         # A web server under the name of the page's image.
         "echo from the image > ../image/www/index.html",
-        """tar -C ../image -c . | docker import -c 'STOPSIGNAL SIGKILL' -c 'CMD ["/bin/httpd", "-f", "-h", "/www"]' - nginx:1.27""",
+        """tar -C ../image -c . | docker import -c 'CMD ["/bin/httpd", "-f", "-h", "/www"]' - nginx:1.27""",
         # Each transcript runs in a separate directory.
         'mkdir "$HOME"/{site,report}; echo from the site > ../site/index.html; touch ../report/report.py',
         *page("deploy.md", since="Other kinds of directory",
