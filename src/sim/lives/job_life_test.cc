@@ -164,7 +164,10 @@ TEST(JobLife, InstancesKeepTheirDataAndConverge) {
     EXPECT_GT(out.successful, 100U) << "disks handed over";
     EXPECT_GT(out.failed, 50U) << "replaced data reported";
     EXPECT_GT(out.promoted, 50U) << "planned stops checked";
-    EXPECT_GT(out.reverted, 0U) << "remedies applied";
+    // Few histories need a remedy to converge.
+    const LifeOutcome remedied = run_instances(1016, kEverything);
+    ASSERT_EQ(remedied.violation, "");
+    EXPECT_GT(out.reverted + remedied.reverted, 0U) << "remedies applied";
 }
 
 /// Each of these seeds collects the only allocations that showed a disk's or a version's state.
