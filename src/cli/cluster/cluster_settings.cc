@@ -4,6 +4,7 @@
 #include "agent/config/config_file.h"
 #include "base/strings.h"
 #include "cli/context.h"
+#include "cli/requests/local_agent.h"
 #include "cli/requests/wait.h"
 #include "hcl/user_text.h"
 
@@ -107,7 +108,15 @@ std::string settings_node_table(Doc response) {
     return table(rows);
 }
 
-Result<int> await_cluster_settings(const Context& context, Api& api) {
+bool can_find_local_agent(const Context& context) {
+    Connection found;
+    use_local_agent(context.env(), found);
+    return !found.http.address.empty();
+}
+
+/// An agent's node registers a moment before the agent publishes its address. With
+/// `has_local_agent`, this waits for that too, because the next command needs it.
+Result<int> await_cluster_settings(const Context& context, Api& api, bool has_local_agent) {
     Result<Value> response;
     const auto has_status = [&](std::string_view status) {
         return std::ranges::any_of(Doc(*response)["Nodes"].list(), [&](Doc node) {
@@ -118,7 +127,8 @@ Result<int> await_cluster_settings(const Context& context, Api& api) {
     const WaitOptions options{.timeout = kSettingsApplyTimeout, .interval = kSettingsPollInterval};
     for (Wait wait(context.env(), nullptr, options); wait.next_round();) {
         response = api.probe({"cluster", "settings"});
-        if (response && !has_status("pending")) {
+        if (response && !has_status("pending") &&
+            (!has_local_agent || can_find_local_agent(context))) {
             break;
         }
     }
@@ -142,6 +152,7 @@ Result<int> await_cluster_settings(const Context& context, Api& api) {
 Result<int> edit_cluster_settings(
     const Context& context, Api& api, const std::function<Result<void>(ValueMap&)>& edit
 ) {
+    const bool has_local_agent = can_find_local_agent(context);
     for (int attempt = 1;; ++attempt) {
         NL_TRY_OR(
             const Value stored,
@@ -168,7 +179,7 @@ Result<int> edit_cluster_settings(
             return failure_of(written.error(), "Error storing the cluster settings");
         }
     }
-    return context.on("detach") ? 0 : await_cluster_settings(context, api);
+    return context.on("detach") ? 0 : await_cluster_settings(context, api, has_local_agent);
 }
 
 Result<int> run_settings_set(Context& context, Api& api) {
