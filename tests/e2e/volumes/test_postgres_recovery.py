@@ -94,7 +94,7 @@ def test_every_restore_path_loses_at_most_a_minute(tmp_path):
 
         (tmp_path / "key").write_text(server.cli("cluster", "backup", "-key").stdout)
         # The store has scheduled cluster backups, and a database does not wait for the night.
-        # That backup may have begun while the node was lost, in which case it counts 0 volumes.
+        # That backup counts 0 volumes, because it skips a volume that has its own schedule.
         until("a cluster backup", lambda: "volume" in server.get("/v1/cluster/backup")["Summary"], TIMEOUT)
         with database.under_load():
             server.cli("cluster", "backup")
