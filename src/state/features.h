@@ -26,7 +26,9 @@
 //        continuous archiving and restore tests; gangs and paused parents; planned replacements
 //    10  owners, deadlines and results of planned replacements; records of finished items
 //    11  jobs that run as their submitter, with their environments and their owners' namespaces
-//    12  their items share cores with other jobs, and return to the queue after a node's fault
+//    12  their items share cores with other jobs, and return to the queue after a node's fault;
+//        failed deployments may recover; submissions have numbers, labels, holds and dependencies
+//        on each other; single items are cancelled and requeued; a team has default limits
 
 #include "state/snapshot.h"
 
@@ -206,6 +208,12 @@ inline bool has_item_cores(const Snapshot& snapshot) {
 
 /// Such items may return to the queue, and their jobs' summaries may have model::NodeFault.
 inline bool has_node_faults(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 12;
+}
+
+/// Submissions may be held and may wait for each other, and single items may be cancelled or
+/// requeued.
+inline bool has_submission_controls(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 12;
 }
 

@@ -74,6 +74,8 @@ struct ClusterMeta {
     std::string region{};
     Index create_index{};
     Index modify_index{};
+    /// The last number that an item got (model/runs/submission_numbers.h).
+    std::int64_t last_item_number{};
 
     NL_FIELDS(
         ClusterMeta,
@@ -83,7 +85,8 @@ struct ClusterMeta {
         (4, acl_bootstrap_index),
         (5, region),
         (6, create_index),
-        (7, modify_index)
+        (7, modify_index),
+        (8, last_item_number)
     )
 };
 

@@ -177,10 +177,12 @@ constexpr auto kAddition = std::to_array<Field>({
     {"DesiredTransition", "abandon_disk"},
     {"Allocation", "replacement"},
     {"AllocListStub", "replacement"},
+    {"JobRegisterResponse", "number"},
 });
 
 constexpr auto kInternal = std::to_array<Field>({
     {"Allocation", "gang_env"},
+    {"Allocation", "item_restarts"},
     {"CSIVolume", "kept"},
     {"Deployment", "may_recover"},
     {"DeploymentStatusUpdate", "may_recover"},

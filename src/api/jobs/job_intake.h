@@ -36,6 +36,8 @@ struct JobRequest {
     bool diff = false;
     /// Of a new job that runs as its submitter (model/runs/submitter.h).
     std::string environment{};
+    /// The job starts only when its run is resumed.
+    bool hold = false;
     NL_FIELDS(
         JobRequest,
         (1, job),
@@ -50,7 +52,8 @@ struct JobRequest {
         (10, resume),
         (11, submission),
         (12, diff),
-        (13, environment)
+        (13, environment),
+        (14, hold)
     )
 };
 

@@ -224,6 +224,8 @@ struct Allocation {
     StringMap gang_env{};
     /// Null unless a successor was requested that starts first.
     Box<AllocReplacement> replacement{};
+    /// Of an item of `job submit -here`, on its node: the number of its earlier attempts.
+    std::int64_t item_restarts{};
 
     NL_FIELDS(
         Allocation,
@@ -268,7 +270,8 @@ struct Allocation {
         (39, rollout),
         (40, run_outputs),
         (41, gang_env),
-        (42, replacement)
+        (42, replacement),
+        (43, item_restarts)
     )
 };
 

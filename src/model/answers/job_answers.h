@@ -171,13 +171,16 @@ struct JobRegisterResponse {
     Index eval_create_index{};
     Index job_modify_index{};
     std::string warnings{};
+    /// Of a job of `job submit -here` (model/runs/submission_numbers.h).
+    std::int64_t number{};
 
     NL_FIELDS(
         JobRegisterResponse,
         (1, eval_id),
         (2, eval_create_index),
         (3, job_modify_index),
-        (4, warnings)
+        (4, warnings),
+        (5, number)
     )
 };
 

@@ -24,6 +24,8 @@ enum class ItemOutcome : unsigned char {
     Lost = 4,
     /// It was stopped by a user, a drain, an update or preemption.
     Stopped = 5,
+    /// A user has cancelled this item alone. Requires feature level 12.
+    Cancelled = 6,
 };
 
 /// Returns true if the item's own work is to blame.

@@ -150,6 +150,8 @@ struct RunStep {
     Index modify_index{};
     /// The copies that do not run, because they succeeded before the run was resumed.
     std::vector<ReusedItem> reused{};
+    /// The indexes of the copies that a user has cancelled, in ascending order.
+    std::vector<std::uint32_t> cancelled{};
 
     NL_FIELDS(
         RunStep,
@@ -171,7 +173,8 @@ struct RunStep {
         (16, attempts),
         (17, create_index),
         (18, modify_index),
-        (19, reused)
+        (19, reused),
+        (20, cancelled)
     )
 };
 

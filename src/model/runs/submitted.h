@@ -1,5 +1,5 @@
 #pragma once
-// What `job submit` records about its jobs. It uses only fields that every release stores.
+// What `job submit` records about its jobs.
 
 #include <string_view>
 
@@ -28,5 +28,17 @@ inline constexpr const char* kLostResultsMeta = "nomad_lite_lost_results";
 /// How the servers' error begins if none of a job's outputs can be listed for that reason.
 inline constexpr std::string_view kOutputsUnreachable =
     "the job's outputs are on unreachable nodes";
+
+/// Begins the keys in the job's meta that hold its owner's labels.
+inline constexpr std::string_view kLabelMetaPrefix = "label.";
+
+/// Begins an entry of a job's `after` that names another job in its namespace. Unlike with "job.",
+/// the waiting job ends if the condition can no longer be met. Requires feature level 12.
+inline constexpr std::string_view kSubmissionDependency = "submission.";
+
+/// The desired descriptions of allocations whose item a user has cancelled or requeued. They are
+/// stored.
+inline constexpr std::string_view kItemCancelled = "the item was cancelled";
+inline constexpr std::string_view kItemRequeued = "the item was requeued";
 
 }  // namespace nl::model

@@ -116,6 +116,8 @@ struct ExistingAlloc {
     bool is_node_purged{false};
     /// state::keeps_high_index().
     bool keeps_index{false};
+    /// A user has stopped this item, and it starts again once it has exited.
+    bool is_requeued{false};
 };
 
 struct StopRequest {

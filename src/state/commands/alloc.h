@@ -35,8 +35,17 @@ struct TransitionItem {
     /// has_replacement_owners().
     model::ReplacementOwner owner{};
     Uuid owner_id{};
+    /// Instead of `transition`: stops a running item, which starts again once it has exited. Only
+    /// where has_submission_controls().
+    bool requeue{};
     NL_FIELDS(
-        TransitionItem, (1, alloc_id), (2, transition), (3, start_first), (4, owner), (5, owner_id)
+        TransitionItem,
+        (1, alloc_id),
+        (2, transition),
+        (3, start_first),
+        (4, owner),
+        (5, owner_id),
+        (6, requeue)
     )
 };
 

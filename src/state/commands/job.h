@@ -41,6 +41,8 @@ struct JobRegister {
     bool resume{};
     /// For a new job that runs as its submitter. It is deleted with the job.
     Box<VariableRow> environment{};
+    /// Pauses the job's run before any step starts. Requires has_submission_controls().
+    bool hold{};
 
     NL_FIELDS(
         JobRegister,
@@ -51,7 +53,8 @@ struct JobRegister {
         (5, check_index),
         (6, keep_versions),
         (7, resume),
-        (8, environment)
+        (8, environment),
+        (9, hold)
     )
 };
 

@@ -85,8 +85,14 @@ struct RunControl {
     std::optional<bool> pause{};
     /// Finished steps to retry. This reopens the run.
     std::vector<StepAgain> again{};
+    /// Items to cancel in a run of one step, and the evaluation that gives up their places in the
+    /// queue. Items that have succeeded are skipped. Requires has_submission_controls().
+    std::vector<std::uint32_t> cancelled_items{};
+    std::vector<model::Evaluation> evals{};
 
-    NL_FIELDS(RunControl, (1, run), (2, cancel), (3, pause), (4, again))
+    NL_FIELDS(
+        RunControl, (1, run), (2, cancel), (3, pause), (4, again), (5, cancelled_items), (6, evals)
+    )
 };
 
 /// Deletes runs.

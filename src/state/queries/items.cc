@@ -200,6 +200,8 @@ std::string_view outcome_name(ItemOutcome outcome) {
             return "lost";
         case ItemOutcome::Stopped:
             return "stopped";
+        case ItemOutcome::Cancelled:
+            return "cancelled";
     }
     return "";
 }
