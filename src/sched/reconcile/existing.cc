@@ -6,6 +6,7 @@
 #include "sched/place/placer.h"
 #include "sched/reconcile/availability.h"
 #include "sched/reconcile/group_capacity.h"
+#include "sched/reconcile/item_reruns.h"
 #include "state/queries/attempts.h"
 #include "state/queries/instances.h"
 #include "state/queries/items.h"
@@ -140,6 +141,13 @@ void fill(
 }
 
 }  // namespace
+
+bool item_runs_again(const state::Snapshot& snapshot, const state::AllocView& attempt) {
+    ExistingAlloc facts;
+    // The time matters only for allocations that still run.
+    fill(facts, snapshot, attempt, WallTime{});
+    return item_runs_again(facts, attempt.group());
+}
 
 std::vector<ExistingAlloc> existing_allocs(
     const state::Snapshot& snapshot, std::string_view ns, std::string_view job_id, WallTime now

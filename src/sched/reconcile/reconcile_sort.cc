@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "model/allocation/instance_data.h"
 #include "model/job/restart_modes.h"
+#include "sched/reconcile/item_reruns.h"
 #include "sched/reconcile/reconciler.h"
 #include "sched/reconcile/reschedule.h"
 #include "sched/reconcile/update_kind.h"
@@ -95,6 +96,12 @@ Reconciler::Sorted Reconciler::sort(const model::TaskGroup& group, const Allocs&
         if (is_earlier_attempt(*alloc)) {
             continue;
         }
+        if (batch_ && finished && !item_runs_again(*alloc, group)) {
+            const bool has_result =
+                alloc->desired == AllocDesiredStatus::Run || alloc->has_done_its_work;
+            (has_result ? sorted.keep : sorted.vacated).push_back(alloc);
+            continue;
+        }
         if (alloc->no_replacement && !finished && alloc->desired == AllocDesiredStatus::Run) {
             sorted.vacated.push_back(alloc);
             continue;
@@ -104,9 +111,7 @@ Reconciler::Sorted Reconciler::sort(const model::TaskGroup& group, const Allocs&
                 same_version(*alloc, *in_.job)) {
                 sorted.vacated.push_back(alloc);
             }
-            if (batch_ && alloc->has_done_its_work) {
-                sorted.keep.push_back(alloc);
-            } else if (!finished && is_lost(*alloc)) {
+            if (!finished && is_lost(*alloc)) {
                 mark_lost(*alloc);
             }
             continue;
@@ -133,7 +138,7 @@ void Reconciler::sort_finished(const model::TaskGroup& group, const Alloc& alloc
         return;
     }
     if (alloc.client == AllocClientStatus::Complete) {
-        if (batch_ || (model::runs_until_success(group) && !is_older(alloc))) {
+        if (model::runs_until_success(group) && !is_older(alloc)) {
             sorted.keep.push_back(&alloc);
         }
         return;

@@ -4,7 +4,7 @@
 #include "model/runs/steps.h"
 #include "model/runs/submitter.h"
 #include "model/runs/submitter_notes.h"
-#include "sched/reconcile/reschedule.h"
+#include "sched/reconcile/item_reruns.h"
 #include "state/queries/job_allocs.h"
 
 #include <algorithm>
@@ -135,18 +135,10 @@ bool will_run_again(
         return !has_succeeded || !step->keeps_results;
     }
     const auto alloc = has_succeeded ? std::nullopt : snapshot.alloc(record.alloc_id);
-    if (alloc && alloc->details().desired_transition.migrate_disable_placement.value_or(false)) {
-        return false;
-    }
-    if (!alloc || !model::is_failure(record.outcome)) {
+    if (!alloc || !alloc->client_terminal()) {
         return !has_succeeded && !model::is_failure(record.outcome);
     }
-    const state::AllocDetails& details = alloc->details();
-    const auto& policy = alloc->group().reschedule_policy;
-    return alloc->server_terminal() ||
-           details.desired_transition.force_reschedule.value_or(false) ||
-           (policy && alloc->client_status() == model::AllocClientStatus::Failed &&
-            sched::next_reschedule_time(*policy, details.reschedule_tracker.get(), record.ended));
+    return sched::item_runs_again(snapshot, *alloc);
 }
 
 /// The attempts of a stored version's items.

@@ -3,7 +3,7 @@
 #include "model/allocation/task_event_words.h"
 #include "model/runs/steps.h"
 #include "sched/place/items_per_core.h"
-#include "sched/reconcile/reschedule.h"
+#include "sched/reconcile/item_reruns.h"
 #include "server/evals/parent_gates.h"
 #include "server/nodes/node_evals.h"
 #include "state/queries/attempts.h"
@@ -34,14 +34,6 @@ bool is_between_tries(const state::AllocView& alloc) {
     return std::ranges::any_of(alloc.task_states(), [](const auto& task) {
         return task.second.state == "pending" && task.second.restarts > 0;
     });
-}
-
-WallTime ended_at(const state::AllocView& alloc, const Map<model::TaskState>& tasks) {
-    WallTime last;
-    for (const auto& [name, task] : tasks) {
-        last = std::max(last, task.finished_at);
-    }
-    return last.is_zero() ? WallTime{alloc.modify_time()} : last;
 }
 
 }  // namespace
@@ -264,40 +256,21 @@ void Steps::count_copy(Step& step, const Copy& copy, std::int64_t by) {
     step.healthy += copy.healthy ? by : 0;
 }
 
-/// Classifies an allocation. Must agree with the scheduler on whether it will be replaced
-/// (sched/reconcile/reconcile_sort.cc).
-Steps::Outcome Steps::outcome_of(const Run& run, const state::AllocView& alloc) const {
-    const state::AllocDetails& details = alloc.details();
-    const bool is_wanted = alloc.desired_status() == AllocDesiredStatus::Run;
-    const bool is_forced = details.desired_transition.force_reschedule.value_or(false);
-    const bool stays_empty = details.desired_transition.migrate_disable_placement.value_or(false) &&
-                             model::runs_to_completion(*run.job, alloc.group());
-    const auto retry = run.superseded || stays_empty ? Outcome::Failed : Outcome::Retry;
-    switch (alloc.client_status()) {
-        case AllocClientStatus::Pending:
-        case AllocClientStatus::Running:
-        case AllocClientStatus::Unknown:
-            return run.superseded && is_between_tries(alloc) ? Outcome::Failed : Outcome::Live;
-        case AllocClientStatus::Complete:
-            if (state::is_complete_by_timeout(alloc)) {
-                return is_forced && is_wanted ? retry : Outcome::Failed;
-            }
-            return state::has_done_its_work(alloc) ? Outcome::Done : retry;
-        case AllocClientStatus::Lost:
-            return retry;
-        case AllocClientStatus::Failed:
-            break;
+Steps::Outcome Steps::outcome_of(
+    const Run& run, const state::AllocView& alloc, const state::Snapshot& snapshot
+) const {
+    if (!alloc.client_terminal()) {
+        return run.superseded && is_between_tries(alloc) ? Outcome::Failed : Outcome::Live;
     }
-    if (!is_wanted || !details.next_allocation.is_nil() || is_forced) {
-        return retry;
+    const bool is_done = state::has_done_its_work(alloc) && !state::is_complete_by_timeout(alloc);
+    if (is_done) {
+        return Outcome::Done;
     }
-    const auto& policy = alloc.group().reschedule_policy;
-    const bool again =
-        policy &&
-        sched::next_reschedule_time(
-            *policy, details.reschedule_tracker.get(), ended_at(alloc, alloc.task_states())
-        );
-    return again ? retry : Outcome::Failed;
+    // The step of a service waits for it even if an operator has stopped it for good.
+    const bool is_stopped_service =
+        alloc.server_terminal() && !model::runs_to_completion(*run.job, alloc.group());
+    const bool runs_again = is_stopped_service || sched::item_runs_again(snapshot, alloc);
+    return runs_again && !run.superseded ? Outcome::Retry : Outcome::Failed;
 }
 
 void Steps::note_alloc(Run& run, const Uuid& id, const state::Snapshot& snapshot) {
@@ -343,7 +316,7 @@ void Steps::note_alloc(Run& run, const Uuid& id, const state::Snapshot& snapshot
     count_copy(step, copy, -1);
     copy.alloc = id;
     copy.made = alloc->create_index();
-    copy.outcome = outcome_of(run, *alloc);
+    copy.outcome = outcome_of(run, *alloc, snapshot);
     run.value_bytes -= copy.value_bytes;
     step.value_bytes -= copy.value_bytes;
     copy.value_bytes = 0;

@@ -137,7 +137,9 @@ private:
     void follow_job(Run& run, const state::Snapshot& snapshot);
     void note_alloc(Run& run, const Uuid& id, const state::Snapshot& snapshot);
     void count_copy(Step& step, const Copy& copy, std::int64_t by);
-    Outcome outcome_of(const Run& run, const state::AllocView& alloc) const;
+    Outcome outcome_of(
+        const Run& run, const state::AllocView& alloc, const state::Snapshot& snapshot
+    ) const;
     /// Decides whether a ready step runs, and with which items.
     void begin(Run& run, std::uint32_t step, const state::Snapshot& snapshot, WallTime wall);
     /// These evaluate the step's condition and find its fan-out items, respectively. Both finish
