@@ -48,6 +48,7 @@ enum class CommandType : std::uint32_t {
     NodePoolDelete = 63,
     QuotaUpsert = 64,
     QuotaDelete = 65,
+    TeamLimitsSet = 66,
     VariableApply = 70,
     RootKeyUpsert = 71,
     RootKeyDelete = 72,

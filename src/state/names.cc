@@ -95,6 +95,7 @@ constexpr std::array kNames{
     Name{CommandType::NodePoolDelete, "node pool delete", "NodePoolDeleted"},
     Name{commands::QuotaUpsert::kType, "quota upsert", ""},
     Name{commands::QuotaDelete::kType, "quota delete", ""},
+    Name{CommandType::TeamLimitsSet, "team limits set", ""},
     Name{CommandType::NetworkWrite, "network write", ""},
     Name{commands::SentinelPolicyUpsert::kType, "sentinel policy upsert", ""},
     Name{commands::SentinelPolicyDelete::kType, "sentinel policy delete", ""},

@@ -76,6 +76,10 @@ struct ClusterMeta {
     Index modify_index{};
     /// The last number that an item got (model/runs/submission_numbers.h).
     std::int64_t last_item_number{};
+    /// The quota that each member of a team has by default, or "". Requires feature level 12.
+    std::string team_quota{};
+    /// The longest time limit that a member's new job may have, or zero. Likewise.
+    Duration team_max_run_time{};
 
     NL_FIELDS(
         ClusterMeta,
@@ -86,7 +90,9 @@ struct ClusterMeta {
         (5, region),
         (6, create_index),
         (7, modify_index),
-        (8, last_item_number)
+        (8, last_item_number),
+        (9, team_quota),
+        (10, team_max_run_time)
     )
 };
 

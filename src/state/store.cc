@@ -21,6 +21,7 @@
 #include "state/commands/run.h"
 #include "state/commands/sentinel.h"
 #include "state/commands/settings.h"
+#include "state/commands/team_limits.h"
 #include "state/commands/variable_transaction.h"
 #include "state/features.h"
 #include "state/saving/load.h"
@@ -203,6 +204,7 @@ using AllCommands = CommandList<
     commands::NodePoolDelete,
     commands::QuotaUpsert,
     commands::QuotaDelete,
+    commands::TeamLimitsSet,
     commands::SentinelPolicyUpsert,
     commands::NetworkWrite,
     commands::SentinelPolicyDelete,

@@ -9,6 +9,7 @@
 #include "api/jobs/job_cycles.h"
 #include "api/jobs/nomad_clients.h"
 #include "api/jobs/submitter_jobs.h"
+#include "api/jobs/team_time_limit.h"
 #include "api/jobs/vault_use.h"
 #include "api/regions/elsewhere.h"
 #include "api/status.h"
@@ -272,6 +273,9 @@ std::expected<Intake, Response> take_job(
     }
     Intake out;
     out.job = jobspec::to_job(*spec, admit_options(context));
+    if (context.state) {
+        default_to_team_time_limit(out.job, old.get(), context.state);
+    }
     const std::vector<std::string> image_problems =
         context.state ? admit_images(out.job, context, purpose == IntakeFor::Registration)
                       : std::vector<std::string>();
@@ -438,6 +442,7 @@ Result<void> check_registration(
         return std::unexpected(Error{ErrorCode::Internal, std::move(text)});
     };
     NL_TRY_VOID(check_submitter_job(job, context));
+    NL_TRY_VOID(check_team_time_limit(job, old, context.state));
     NL_TRY_VOID(check_created_volumes(job, context));
     const model::Namespace* ns = context.state.namespace_(job.namespace_);
     std::vector<std::string> problems;

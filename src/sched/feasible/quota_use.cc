@@ -38,21 +38,21 @@ std::int64_t secrets_of(const model::TaskGroup& group) {
 }
 
 QuotaUse::QuotaUse(const state::Snapshot& snapshot, std::string_view ns, std::string_view region)
-    : snapshot_(snapshot) {
-    const std::string_view name = state::quota_of_namespace(snapshot, ns);
-    quota_ = name.empty() ? nullptr : state::quota(snapshot, name);
+    : snapshot_(snapshot),
+      name_(state::quota_of_namespace(snapshot, ns)),
+      quota_(state::quota_limits(snapshot, name_)) {
     read_lines(region);
 }
 
 QuotaUse::QuotaUse(
     const state::Snapshot& snapshot, const model::QuotaSpec& quota, std::string_view region
 )
-    : snapshot_(snapshot), quota_(&quota) {
+    : snapshot_(snapshot), name_(quota.name), quota_(&quota) {
     read_lines(region);
 }
 
 bool QuotaUse::covers(std::string_view ns) const {
-    return state::quota_of_namespace(snapshot_, ns) == quota_->name;
+    return state::quota_of_namespace(snapshot_, ns) == name_;
 }
 
 template <class Amounts>
@@ -102,7 +102,7 @@ void QuotaUse::read_lines(std::string_view region) {
 void QuotaUse::count_held() {
     used_.assign(lines_.size(), 0);
     if (!looks_at_nodes_ && !limits_secrets_) {
-        const state::HeldResources held = state::held_under_quota(snapshot_, quota_->name);
+        const state::HeldResources held = state::held_under_quota(snapshot_, name_);
         for (std::size_t i = 0; i < lines_.size(); ++i) {
             used_[i] = amount(lines_[i], held, 0, nullptr);
         }

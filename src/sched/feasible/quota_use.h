@@ -42,7 +42,7 @@ public:
 
     /// Whether there is a quota.
     explicit operator bool() const { return quota_ != nullptr; }
-    const std::string& name() const { return quota_->name; }
+    const std::string& name() const { return name_; }
     const std::vector<QuotaLine>& lines() const { return lines_; }
     const QuotaAmounts& used() const { return used_; }
     /// Returns true if any limit depends on the node.
@@ -77,6 +77,8 @@ private:
     );
 
     const state::Snapshot& snapshot_;
+    /// As state::quota_of_namespace() returns it.
+    std::string name_;
     const model::QuotaSpec* quota_{nullptr};
     std::vector<QuotaLine> lines_;
     QuotaAmounts used_;

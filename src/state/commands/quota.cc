@@ -28,6 +28,14 @@ Result<void> apply(Applying& a, const QuotaDelete& command) {
         if (table.find<QuotaName>({name, {}, {}}) == nullptr) {
             return fail(ErrorCode::NotFound, "quota \"{}\" not found", name);
         }
+        const ClusterMeta* meta = a.tables().cluster_meta.find<Only<ClusterMeta>>(TextKey{});
+        if (meta != nullptr && meta->team_quota == name) {
+            return fail(
+                ErrorCode::FailedPrecondition,
+                "quota \"{}\" is the team's default: first run `nomad-lite user limits -quota ''`",
+                name
+            );
+        }
         for (const model::Namespace& ns : a.tables().namespaces.ordered()) {
             if (ns.quota == name) {
                 return fail(

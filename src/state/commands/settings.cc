@@ -3,6 +3,7 @@
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
+#include "state/commands/team_limits.h"
 #include "state/features.h"
 #include "state/queries/quota_storage.h"
 
@@ -62,6 +63,24 @@ Result<void> apply(Applying& a, const AutopilotConfigSet& command) {
     return set_config<model::AutopilotConfiguration>(
         a, TableId::AutopilotConfig, a.tables().autopilot_config, command
     );
+}
+
+Result<void> apply(Applying& a, const TeamLimitsSet& command) {
+    using TeamQuotaByName = ByText<model::QuotaSpec, &model::QuotaSpec::name>;
+    const ClusterMeta* old = a.tables().cluster_meta.find<Only<ClusterMeta>>(TextKey{});
+    ClusterMeta row = old == nullptr ? ClusterMeta{} : *old;
+    row.team_quota = command.quota.value_or(row.team_quota);
+    row.team_max_run_time = command.max_run_time.value_or(row.team_max_run_time);
+    if (!row.team_quota.empty() &&
+        a.tables().quotas.find<TeamQuotaByName>({row.team_quota, {}, {}}) == nullptr) {
+        return fail(ErrorCode::InvalidArgument, "quota \"{}\" does not exist", row.team_quota);
+    }
+    if (command.quota) {
+        // The queue then checks the jobs that wait for a quota.
+        a.note(TableId::Namespaces, Change::Kind::Update).key = row.team_quota;
+    }
+    put_only(a, TableId::ClusterMeta, a.tables().cluster_meta, std::move(row));
+    return {};
 }
 
 Result<void> apply(Applying& a, const ClusterMetaSet& command) {

@@ -1,5 +1,6 @@
 #include "state/queries/quotas.h"
 
+#include "model/runs/submitter.h"
 #include "state/tables.h"
 
 namespace nl::state {
@@ -20,6 +21,12 @@ bool is_meant(std::string_view wanted, std::string_view full) {
            wanted == full.substr(vendor_end + 1, type_end - vendor_end - 1);
 }
 
+std::string_view effective_quota(const Snapshot& snapshot, const model::Namespace& ns) {
+    const bool has_team_quota = ns.quota.empty() && model::is_member_namespace(ns.name) &&
+                                !snapshot.cluster_meta().team_quota.empty();
+    return has_team_quota ? ns.name : ns.quota;
+}
+
 }  // namespace
 
 const model::QuotaSpec* quota(const Snapshot& snapshot, std::string_view name) {
@@ -33,13 +40,20 @@ Range<model::QuotaSpec> quotas(const Snapshot& snapshot, std::string_view prefix
 
 std::string_view quota_of_namespace(const Snapshot& snapshot, std::string_view name) {
     const model::Namespace* ns = snapshot.namespace_(name);
-    return ns == nullptr ? std::string_view() : std::string_view(ns->quota);
+    return ns == nullptr ? std::string_view() : effective_quota(snapshot, *ns);
+}
+
+const model::QuotaSpec* quota_limits(const Snapshot& snapshot, std::string_view name) {
+    if (model::is_member_namespace(name)) {
+        name = snapshot.cluster_meta().team_quota;
+    }
+    return name.empty() ? nullptr : quota(snapshot, name);
 }
 
 HeldResources held_under_quota(const Snapshot& snapshot, std::string_view quota) {
     HeldResources held;
     for (const model::Namespace& ns : snapshot.namespaces()) {
-        if (ns.quota != quota) {
+        if (effective_quota(snapshot, ns) != quota) {
             continue;
         }
         const NamespaceUse* use =

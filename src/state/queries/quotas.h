@@ -14,8 +14,11 @@ namespace nl::state {
 /// Null for an unknown one.
 const model::QuotaSpec* quota(const Snapshot& snapshot, std::string_view name);
 Range<model::QuotaSpec> quotas(const Snapshot& snapshot, std::string_view prefix = {});
-/// The name of the quota that the namespace is under; "" for none.
+/// The name of the quota that the namespace is under; "" for none. Members do not share the team's
+/// default quota, so it has the name of each member's namespace, which no stored quota can have.
 std::string_view quota_of_namespace(const Snapshot& snapshot, std::string_view name);
+/// Returns the limits for a name that quota_of_namespace() has returned, or null for "".
+const model::QuotaSpec* quota_limits(const Snapshot& snapshot, std::string_view name);
 
 /// What the live allocations of all namespaces under the quota hold.
 HeldResources held_under_quota(const Snapshot& snapshot, std::string_view quota);
