@@ -34,6 +34,8 @@ struct Exception {
 
 constexpr auto kIrregular = std::to_array<Exception>({
     {"JobUILink", "url", "Url"},
+    {"JobRun", "gpu_seconds", "GPUSeconds"},
+    {"RunningOnNode", "gpus", "GPUs"},
     {"PublishedPorts", "https", "HTTPS"},
     {"ServicePublish", "hsts", "HSTS"},
     {"ServicePublish", "allow_ips", "AllowIPs"},

@@ -6,6 +6,7 @@
 #include "api/handling/writing.h"
 #include "api/request_bodies.h"
 #include "api/routes.h"
+#include "api/runs/held_time.h"
 #include "api/status.h"
 #include "jobspec/step_graph.h"
 #include "model/runs/steps.h"
@@ -121,6 +122,78 @@ Outcome list_queue_tenants(
     });
 }
 
+/// What a job's running batch allocations hold on one node.
+struct RunningOnNode {
+    std::string node_name{};
+    std::int64_t allocations{};
+    /// The numbers of its cores, and how much it holds of them together.
+    std::vector<std::int64_t> cores{};
+    std::int64_t millicores{};
+    std::vector<std::string> gpus{};
+    /// When the oldest was placed, and when the last reaches its time limit, or 0 if one has none.
+    std::int64_t start_time{};
+    std::int64_t deadline{};
+
+    NL_FIELDS(
+        RunningOnNode,
+        (1, node_name),
+        (2, allocations),
+        (3, cores),
+        (4, millicores),
+        (5, gpus),
+        (6, start_time),
+        (7, deadline)
+    )
+};
+
+/// Returns when the allocation reaches its time limit, or 0.
+std::int64_t deadline_of_alloc(const state::AllocView& alloc) {
+    const model::TaskGroup& group = alloc.group();
+    Duration limit = group.max_run_duration.value_or(Duration{});
+    if (group.tasks.size() == 1 && group.tasks.front().max_run_duration) {
+        const Duration own = *group.tasks.front().max_run_duration;
+        limit = limit.ns > 0 ? std::min(limit, own) : own;
+    }
+    if (limit.ns <= 0) {
+        return 0;
+    }
+    const std::int64_t start = std::max(first_task_start(alloc).unix_ns, alloc.create_time());
+    return start + std::min(limit.ns, INT64_MAX - start);
+}
+
+void add_to_node(const state::AllocView& alloc, RunningOnNode& node) {
+    const std::int64_t deadline = deadline_of_alloc(alloc);
+    if (node.allocations++ == 0) {
+        node.node_name = alloc.node_name();
+        node.start_time = alloc.create_time();
+        node.deadline = deadline;
+    }
+    node.start_time = std::min(node.start_time, alloc.create_time());
+    node.deadline = node.deadline == 0 || deadline == 0 ? 0 : std::max(node.deadline, deadline);
+    const model::AllocatedResources* resources = alloc.own_resources();
+    if (resources == nullptr) {
+        return;
+    }
+    node.millicores += state::held_by(*resources).all_millicores();
+    for (const auto& [name, task] : resources->tasks) {
+        if (task.cpu) {
+            const auto& cores =
+                task.cpu->item_cores ? task.cpu->item_cores->cores : task.cpu->reserved_cores;
+            node.cores.insert(node.cores.end(), cores.begin(), cores.end());
+        }
+        for (const model::AllocatedDeviceResource& device : task.devices) {
+            if (device.type == "gpu") {
+                node.gpus.insert(
+                    node.gpus.end(), device.device_ids.begin(), device.device_ids.end()
+                );
+            }
+        }
+    }
+    std::ranges::sort(node.gpus);
+    std::ranges::sort(node.cores);
+    node.cores.erase(std::ranges::unique(node.cores).begin(), node.cores.end());
+}
+
 /// A job's running batch allocations, and what they hold together, in MHz and MiB.
 struct RunningJob {
     std::string namespace_{};
@@ -131,6 +204,8 @@ struct RunningJob {
     std::int64_t memory_mb{};
     /// When the oldest of them was placed, in nanoseconds since the epoch.
     std::int64_t start_time{};
+    /// By node ID.
+    Map<RunningOnNode> nodes{};
 
     NL_FIELDS(
         RunningJob,
@@ -140,7 +215,8 @@ struct RunningJob {
         (4, allocations),
         (5, cpu),
         (6, memory_mb),
-        (7, start_time)
+        (7, start_time),
+        (8, nodes)
     )
 };
 
@@ -165,6 +241,7 @@ Result<Look> running_jobs(const Context& c, const Query& query) {
         running.cpu += state::held_by(alloc).sum.cpu;
         running.memory_mb += alloc.takes().memory_mb;
         running.start_time = std::min(running.start_time, alloc.create_time());
+        add_to_node(alloc, running.nodes[alloc.node_id().str()]);
     }
     std::vector<RunningJob> jobs;
     jobs.reserve(by_job.size());

@@ -1,6 +1,7 @@
 #include "api/runs/recorded_runs.h"
 
 #include "api/handling/access.h"
+#include "api/runs/held_time.h"
 #include "server/runs/job_items.h"
 
 #include <algorithm>
@@ -12,6 +13,7 @@ void add_recorded_usage(
     const Context& context, const state::VersionOfJob& version, model::JobRun& run
 ) {
     run.outcome = run.status;
+    add_held_time(context, version, run);
     for (const model::ItemRecord& record :
          state::item_records(context.state.tables(), run.namespace_, run.id, version)) {
         run.cpu_time.ns += std::min(record.cpu_time.ns, INT64_MAX - run.cpu_time.ns);

@@ -7,6 +7,7 @@
 #include "cli/runs/queue.h"
 #include "cli/runs/run_view.h"
 #include "cli/runs/since.h"
+#include "cli/runs/usage_totals.h"
 #include "model/allocation/allocation.h"
 #include "model/runs/submitted.h"
 
@@ -84,6 +85,12 @@ Result<int> run_job_runs(Context& context, Api& api) {
     if (!context.text("since").empty()) {
         NL_TRY(since, parse_since_flag(context));
         query.emplace_back("since", to_rfc3339(since));
+    } else if (context.on("usage")) {
+        // Without a start, the servers list only the newest of the recorded runs.
+        query.emplace_back("since", to_rfc3339(WallTime{kSecond}));
+    }
+    if (context.on("usage") && context.arguments().empty() && !context.flags().given("namespace")) {
+        query.emplace_back("namespace", "*");
     }
     NL_TRY_OR(const Value runs, api.get({"runs"}, std::move(query)), "Error listing runs");
     Value::List shown;
@@ -92,6 +99,9 @@ Result<int> run_job_runs(Context& context, Api& api) {
         if (read_time(Doc(value)["SubmitTime"]) >= since) {
             shown.push_back(value);
         }
+    }
+    if (context.on("usage")) {
+        return print_usage_totals(context, shown);
     }
     if (context.wants_object()) {
         return context.print_object(shown);
@@ -289,11 +299,15 @@ void add_job_runs_commands(Registry& registry) {
         .arguments(0, 1, "one argument at most: <job>")
         .help(
             "Lists the runs of batch jobs, their child jobs and workflows, newest first. Runs are "
-            "remembered for 30 days. With -since, it adds totals by namespace and user."
+            "remembered for 30 days. With -since, it adds totals by namespace and user.\n\n"
+            "With -usage, it shows only the core hours and GPU hours that each user has held, in "
+            "all namespaces that you can read."
         )
         .example("job runs -failed -since 24h")
         .example("job runs -namespace '*' -since 7d")
+        .example("job runs -usage -since 7d")
         .example("job runs backup")
+        .bool_flag("usage", "Total the core hours and GPU hours of each user.")
         .bool_flag("failed", "Show only failed runs.")
         .bool_flag("all", "List all waiting runs, and not only the newest 100.")
         .text_flag("since", "Show only runs submitted within this duration, such as 24h or 7d.")

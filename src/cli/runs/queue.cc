@@ -1,6 +1,7 @@
 #include "cli/runs/queue.h"
 
 #include "cli/output/tables.h"
+#include "cli/runs/running_jobs.h"
 #include "model/runs/submitter.h"
 
 #include <cmath>
@@ -44,6 +45,11 @@ Result<int> run_queue_jobs(Context& context, Api& api) {
         return context.usage_error("-limit must be at least 1");
     }
     Query query = queue_scope(context, api);
+    if (context.on("running")) {
+        const bool is_unscoped = context.arguments().empty() && !context.flags().given("namespace");
+        // The cores of a node are held by the jobs of every namespace.
+        return show_running_jobs(context, api, is_unscoped ? Query{{"namespace", "*"}} : Query{});
+    }
     query.emplace_back("per_page", std::to_string(limit));
     if (const std::string typed = context.argument(0); !typed.empty()) {
         NL_TRY(const FoundJob found, find_job(context, api, typed));
@@ -231,11 +237,15 @@ void add_queue_commands(Registry& registry) {
         .help(
             "Lists the jobs that wait for capacity, a quota or their parent's limit, with their\n"
             "positions. Given a job, lists only that job or its children. Positions are counted\n"
-            "for each node pool, and are estimates while several namespaces wait."
+            "for each node pool, and are estimates while several namespaces wait.\n\n"
+            "With -running, it lists the running batch jobs instead, with their cores and GPUs on\n"
+            "each node, and the time by which their running items must end."
         )
         .example("queue jobs -namespace '*'")
         .example("queue jobs render")
-        .integer_flag("limit", "The most jobs to list. The default is 25.")
+        .example("queue jobs -running")
+        .bool_flag("running", "Show who holds which cores and GPUs, and until when.")
+        .integer_flag("limit", "The most jobs to list. The default is 25, or all with -running.")
         .flags(object_flags());
 
     registry.add("queue tenants", "Show each namespace's batch work", run_queue_tenants)

@@ -107,6 +107,9 @@ struct JobRun {
     /// The sum and the maximum over the run's finished items.
     Duration cpu_time{};
     std::int64_t peak_memory_bytes{};
+    /// The cores and GPUs that its attempts have held so far, multiplied by the time.
+    double core_seconds{};
+    double gpu_seconds{};
 
     NL_FIELDS(
         JobRun,
@@ -131,7 +134,9 @@ struct JobRun {
         (19, verdict),
         (20, outcome),
         (21, cpu_time),
-        (22, peak_memory_bytes)
+        (22, peak_memory_bytes),
+        (30, core_seconds),
+        (31, gpu_seconds)
     )
 };
 

@@ -54,6 +54,10 @@ struct ItemGroup {
     std::int64_t cpu{};
     std::int64_t memory_mb{};
     std::int64_t devices{};
+    /// Its own cores in thousandths, or 0 if it only had MHz. Requires feature level 12.
+    std::int64_t millicores{};
+    /// The GPUs among its devices, in hundredths. Unset before feature level 12.
+    std::optional<std::int64_t> gpus{};
 
     NL_FIELDS(
         ItemGroup,
@@ -70,7 +74,9 @@ struct ItemGroup {
         (11, work),
         (12, cpu),
         (13, memory_mb),
-        (14, devices)
+        (14, devices),
+        (20, millicores),
+        (21, gpus)
     )
 };
 
@@ -91,6 +97,8 @@ struct ItemRecord {
     /// Zero if the node did not measure it.
     Duration cpu_time{};
     std::int64_t peak_memory_bytes{};
+    /// The size of the attempt's standard output, if its node has reported it.
+    std::optional<std::int64_t> stdout_bytes{};
 
     NL_FIELDS(
         ItemRecord,
@@ -104,7 +112,8 @@ struct ItemRecord {
         (8, ended),
         (9, exit_code),
         (10, cpu_time),
-        (11, peak_memory_bytes)
+        (11, peak_memory_bytes),
+        (20, stdout_bytes)
     )
 };
 

@@ -5,12 +5,15 @@
 #include "model/runs/submitter.h"
 #include "state/apply/applied_level.h"
 #include "state/queries/items.h"
+#include "state/queries/quotas.h"
 
 #include <memory>
 #include <utility>
 
 namespace nl::state {
 namespace {
+
+constexpr int kStdoutBytesLevel = 12;
 
 /// Bounds the work that expiry adds to one command, beyond what the limit on the count requires.
 constexpr int kExpiredPerCommand = 256;
@@ -59,6 +62,11 @@ std::shared_ptr<const model::ItemGroup> shared_item_group(
     for (const auto& [name, percent] : held.devices) {
         group.devices += percent;
     }
+    constexpr std::uint64_t kHeldCoresLevel = 12;
+    if (feature_level(tables) >= kHeldCoresLevel) {
+        group.millicores = held.all_millicores();
+        group.gpus = held_devices(held, "gpu");
+    }
     return std::make_shared<const model::ItemGroup>(std::move(group));
 }
 
@@ -82,6 +90,10 @@ void record_item(Applying& a, const AllocRow* old, const AllocView& alloc) {
         run == nullptr ? nullptr : tables.run_steps.find<StepByName>({run->id, alloc.task_group()});
     const std::int64_t count = step != nullptr ? step->count : alloc.group().count;
     model::ItemRecord record = record_of_attempt(alloc, a.time());
+    // Servers of earlier releases drop it, and all must store the same.
+    if (feature_level(tables) < kStdoutBytesLevel) {
+        record.stdout_bytes.reset();
+    }
     record.input = input_text(inputs_of(alloc.group(), step), alloc.name_index());
     record.group = shared_item_group(
         tables, alloc, count - std::ssize(reused_items(tables, job, alloc.task_group(), step))
