@@ -10,6 +10,7 @@
 #include "cli/requests/lookup.h"
 #include "cli/runs/queue.h"
 #include "cli/runs/run_view.h"
+#include "cli/runs/submission_view.h"
 
 #include <algorithm>
 #include <tuple>
@@ -190,6 +191,7 @@ private:
     }
 
     Result<int> show_work() {
+        show_submission(context_, api_, job_);
         const Value summary = api_.get_for_display({"job", id(), "summary"});
         if (!summary.is_null()) {
             context_.ui().section("Summary");
@@ -489,7 +491,8 @@ void add_job_status_commands(Registry& registry) {
         .arguments(0, 1, "either no arguments or one: <job>")
         .help(
             "Lists all jobs. Given a job ID or prefix, shows the job with the status of\n"
-            "its groups, deployment and allocations. Given the ID of a batch queue job (see job submit),\n"
+            "its groups, deployment and allocations. For a job of `job submit`, it also shows the\n"
+            "command, the directory and the running inputs. Given the ID of a batch queue job (see job submit),\n"
             "shows that job's status, exit code and output."
         )
         .example("job status")

@@ -1,0 +1,124 @@
+#include "cli/runs/submission_view.h"
+
+#include "base/shell_quote.h"
+#include "base/strings.h"
+#include "cli/output/format.h"
+#include "cli/output/one_line.h"
+#include "model/runs/placeholders.h"
+#include "model/runs/submitted.h"
+
+#include <algorithm>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::size_t kRunningInputsMax = 25;
+
+/// A member's text must not control an administrator's terminal.
+std::string without_controls(std::string_view text) {
+    return one_line(strings::replace_all(text, "\n", "\\n"), SIZE_MAX);
+}
+
+/// Undoes the replacement of placeholders by variables.
+std::string with_placeholders(std::string text) {
+    for (const model::Placeholder& one : model::kPlaceholders) {
+        for (const std::string& reference :
+             {fmt::format("'\"${}\"'", one.variable),
+              fmt::format("\"${}\"", one.variable),
+              fmt::format("${{{}}}", one.variable)}) {
+            text = strings::replace_all(text, reference, one.mark);
+        }
+    }
+    return text;
+}
+
+/// Returns the command as its user would type it, without the shell that `job submit` has added.
+std::string submitted_command(Doc config, bool is_array) {
+    const bool is_here = !config["directory"].is_null();
+    std::vector<std::string> words = texts(config[is_here ? "shell" : "entrypoint"].list());
+    if (!config["command"].is_null()) {
+        words.push_back(config["command"].text());
+    }
+    for (const Doc word : config["args"].list()) {
+        words.push_back(word.text());
+    }
+    for (std::string& word : words) {
+        word = is_array ? with_placeholders(word) : word;
+        word = is_here ? word : strings::replace_all(word, "$${", "${");
+    }
+    constexpr std::ptrdiff_t kShellWords = 3;
+    const bool has_shell = std::ssize(words) >= kShellWords && words[1] == "-c" &&
+                           (is_here ? !config["shell"].is_null() : words[0] == "/bin/sh");
+    if (has_shell && std::ssize(words) == kShellWords) {
+        return words.back();
+    }
+    if (has_shell && words[2].ends_with("\"$@\"")) {
+        words.erase(words.begin(), words.begin() + kShellWords + 1);
+    }
+    for (std::string& word : words) {
+        std::string bare = word;
+        for (const model::Placeholder& one : model::kPlaceholders) {
+            bare = strings::replace_all(bare, one.mark, "x");
+        }
+        word = shell_word(bare) == bare ? word : shell_quote(word);
+    }
+    return join(words, " ");
+}
+
+void show_running_inputs(const Context& context, Api& api, const std::string& id) {
+    const Value items = api.get_for_display({"job", id, "items"});
+    std::vector<Doc> running;
+    for (const Doc item : Doc(items)["Items"].list()) {
+        if (item["Outcome"].text() == "running") {
+            running.push_back(item);
+        }
+    }
+    if (running.empty()) {
+        return;
+    }
+    // A stuck item comes first, and one that has not started last.
+    std::ranges::stable_sort(running, {}, [](Doc item) {
+        const std::int64_t start = item["StartTime"].integer();
+        return start > 0 ? start : INT64_MAX;
+    });
+    const std::size_t shown =
+        context.on("verbose") ? running.size() : std::min(running.size(), kRunningInputsMax);
+    std::vector<Row> rows{{"Input", "Started", "Allocation"}};
+    for (const Doc item : std::span(running).first(shown)) {
+        rows.push_back(
+            {without_controls(item["Input"].text()),
+             item["StartTime"].integer() > 0 ? context.ago(item["StartTime"]) : "not yet",
+             short_id(item["AllocID"].text(), context.id_length())}
+        );
+    }
+    context.ui().section("Running Inputs");
+    context.ui().line(table(rows));
+    if (shown < running.size()) {
+        context.line("{} more are running. Use -verbose to list all.", running.size() - shown);
+    }
+}
+
+}  // namespace
+
+void show_submission(const Context& context, Api& api, Doc job) {
+    if (job["Meta"][model::kSubmittedMeta].is_null() || job["TaskGroups"].list().size() != 1) {
+        return;
+    }
+    const Doc group = job["TaskGroups"].at(0);
+    const Doc config = group["Tasks"].at(0)["Config"];
+    const bool is_array = !group["Each"].is_null();
+    Pairs pairs{{"Command", without_controls(submitted_command(config, is_array))}};
+    if (const std::string directory = config["directory"].text(); !directory.empty()) {
+        pairs.emplace_back("Directory", without_controls(directory));
+    }
+    if (const Duration limit{group["MaxRunDuration"].integer()}; limit.ns > 0) {
+        pairs.emplace_back("Time Limit", short_duration(limit));
+    }
+    context.ui().section("Submission");
+    context.ui().line(key_values(pairs));
+    if (is_array && job["Status"].text() != "dead") {
+        show_running_inputs(context, api, job["ID"].text());
+    }
+}
+
+}  // namespace nl::cli
