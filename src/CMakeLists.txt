@@ -1,5 +1,5 @@
 # The modules, bottom to top. tools/check_includes.py holds the same order for the #include lines.
-set(NL_PURE_MODULES base crypto env hcl expr sentinel routing model overlay wire jobspec compose detect release outcome policy audit request protocol dns acme raft state sched storage fakes server client api)
+set(NL_PURE_MODULES base crypto env hcl expr sentinel routing model overlay wire jobspec compose detect release outcome slurm policy audit request protocol dns acme raft state sched storage fakes server client api)
 set(NL_OS_MODULES io balancer telemetry supervisor drivers agent backup install cli)
 foreach(m IN LISTS NL_PURE_MODULES)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${m}/CMakeLists.txt)

@@ -18,7 +18,7 @@ import sys
 MODULES = [
     ("base", "pure"), ("crypto", "pure"), ("env", "pure"), ("hcl", "pure"), ("expr", "pure"), ("sentinel", "pure"), ("routing", "pure"),
     ("model", "pure"), ("overlay", "pure"), ("wire", "pure"), ("jobspec", "pure"), ("compose", "pure"), ("detect", "pure"), ("release", "pure"),
-    ("outcome", "pure"),
+    ("outcome", "pure"), ("slurm", "pure"),
     ("policy", "pure"), ("audit", "pure"), ("request", "pure"), ("protocol", "pure"), ("dns", "pure"), ("acme", "pure"),
     ("raft", "pure"), ("state", "pure"), ("sched", "pure"), ("storage", "pure"), ("fakes", "test"), ("server", "pure"), ("client", "pure"), ("api", "pure"),
     ("io", "os"), ("balancer", "os"), ("telemetry", "os"), ("supervisor", "os"), ("drivers", "os"), ("agent", "os"), ("backup", "os"),

@@ -6,13 +6,13 @@ nl_unity(fuzz ${fuzz_sources})
 target_include_directories(fuzz PRIVATE ${CMAKE_SOURCE_DIR})
 target_compile_options(fuzz PRIVATE -O0)
 target_compile_definitions(fuzz PRIVATE NL_LIBFUZZER=$<BOOL:${NL_LIBFUZZER}>)
-target_link_libraries(fuzz PRIVATE nl_compose nl_sentinel nl_policy nl_balancer nl_drivers nl_backup)
+target_link_libraries(fuzz PRIVATE nl_compose nl_slurm nl_sentinel nl_policy nl_balancer nl_drivers nl_backup)
 set_target_properties(fuzz PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 if(NL_LIBFUZZER)
   target_link_options(fuzz PRIVATE -fsanitize=fuzzer)
   # Coverage counters slow a module down, so only the modules with parsers get them.
-  foreach(module base crypto hcl expr sentinel wire jobspec compose policy dns storage io io_http balancer)
+  foreach(module base crypto hcl expr sentinel wire jobspec compose slurm policy dns storage io io_http balancer)
     target_compile_options(nl_${module} PRIVATE -fsanitize=fuzzer-no-link)
   endforeach()
   # These large modules get no tracing of comparisons, which costs the most.

@@ -24,6 +24,9 @@ void fuzz_policy(std::string_view input);
 namespace nl::jobspec {
 void fuzz_job(std::string_view input);
 }  // namespace nl::jobspec
+namespace nl::slurm {
+void fuzz_command(std::string_view input);
+}  // namespace nl::slurm
 
 namespace nl::fuzz {
 namespace {
@@ -87,6 +90,7 @@ std::span<const Target> language_targets() {
         {"filter", filter_expression},
         {"cron", cron_expression},
         {"compose", compose_file},
+        {"slurm", slurm::fuzz_command},
     };
     return kTargets;
 }

@@ -1,0 +1,1 @@
+nl_module(slurm pure BRIEF_OPTIMISING DEPS base)
