@@ -1,6 +1,7 @@
 #include "server/gc.h"
 
 #include "model/runs/steps.h"
+#include "server/runs/predecessors.h"
 #include "server/verdicts/verdicts.h"
 #include "state/commands/deployment.h"
 #include "state/commands/eval.h"
@@ -166,9 +167,21 @@ state::commands::RunsReap spent_runs(const state::Snapshot& snapshot, std::size_
 class Retention {
 public:
     Retention(const state::Snapshot& snapshot, WallTime wall, bool force)
-        : snapshot_(snapshot), wall_(wall), force_(force) {}
+        : snapshot_(snapshot), wall_(wall), force_(force) {
+        for (const state::JobRow& row : snapshot.jobs()) {
+            for (const model::Dependency& dependency : row.job->after) {
+                if (const auto id = predecessor_id(dependency); !id.empty() && !is_dead(row.job)) {
+                    predecessors_.emplace(row.job->namespace_, id);
+                }
+            }
+        }
+    }
 
     Keep of(const model::Job& job) {
+        // The records of its items may expire before the jobs that wait for it have started.
+        if (job.status == "dead" && predecessors_.contains({job.namespace_, job.id})) {
+            return {.always = true, .never = false, .age = {}};
+        }
         // A stopped batch job can still be resumed.
         if (job.status != "dead" || (job.stop && job.parent_id.empty() && job.type != "batch")) {
             return {};
@@ -257,6 +270,8 @@ private:
     const state::Snapshot& snapshot_;
     WallTime wall_;
     bool force_;
+    /// The names point into the snapshot.
+    std::set<std::pair<std::string_view, std::string_view>> predecessors_;
     std::map<std::pair<std::string, std::string>, std::set<std::string>> children_;
     std::map<std::pair<std::string, std::string>, std::set<Uuid>> allocs_;
 };

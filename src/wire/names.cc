@@ -36,6 +36,7 @@ constexpr auto kIrregular = std::to_array<Exception>({
     {"JobUILink", "url", "Url"},
     {"JobRun", "gpu_seconds", "GPUSeconds"},
     {"RunningOnNode", "gpus", "GPUs"},
+    {"ListedSubmission", "gpus", "GPUs"},
     {"PublishedPorts", "https", "HTTPS"},
     {"ServicePublish", "hsts", "HSTS"},
     {"ServicePublish", "allow_ips", "AllowIPs"},
@@ -180,6 +181,7 @@ constexpr auto kAddition = std::to_array<Field>({
     {"Allocation", "replacement"},
     {"AllocListStub", "replacement"},
     {"JobRegisterResponse", "number"},
+    {"RunningJob", "number"},
 });
 
 constexpr auto kInternal = std::to_array<Field>({

@@ -18,6 +18,7 @@
 #include "api/volumes/csi_volumes.h"
 #include "api/volumes/job_volumes.h"
 #include "model/answers/job_answers.h"
+#include "model/runs/submission_numbers.h"
 #include "model/runs/submitted.h"
 #include "state/commands/alloc.h"
 #include "state/commands/eval.h"
@@ -82,6 +83,7 @@ Answering registration_responder(
         out.job_modify_index =
             job != nullptr ? std::min(job->job_modify_index, applied.index) : applied.index;
         out.warnings = warnings;
+        out.number = job != nullptr ? model::submission_number(*job) : 0;
         return write_envelope(wire::to_json(out), applied.index, known_leader);
     };
 }
@@ -217,6 +219,10 @@ Outcome register_with_volumes(
         check_job_access(job, bit(Capability::SubmitJob) | bit(Capability::RegisterJob), context)
     );
     commands::JobRegister command;
+    command.hold = body.hold;
+    if (body.hold) {
+        NL_TRY_VOID(prepare_hold(job, context));
+    }
     if (!body.environment.empty()) {
         const auto retry = [request, path, decisions](const Context& now) {
             return register_once(request, path, now, decisions);

@@ -4,9 +4,12 @@
 #include "api/handling/access.h"
 #include "api/handling/writing.h"
 #include "base/strings.h"
+#include "model/runs/steps.h"
+#include "model/runs/submission_numbers.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
 #include "policy/variable_items.h"
+#include "server/runs/predecessors.h"
 #include "state/commands/records.h"
 #include "state/features.h"
 #include "wire/json.h"
@@ -19,13 +22,18 @@ namespace {
 /// The default of ten files of 10 MB. Logs are on the node's disk, outside a member's disk quota.
 constexpr std::int64_t kSubmitterLogLimit = 10;
 
+constexpr std::size_t kLabelsMax = 32;
+constexpr std::size_t kLabelBytesMax = 64U << 10;
+/// The leader examines all of them whenever one changes.
+constexpr std::size_t kPredecessorsMax = 1000;
+
 /// The fields that may be set, for each object that is examined. Most other fields make the agent
 /// do something as root, so a field that is added to the job language stays forbidden.
 constexpr std::pair<std::string_view, std::string_view> kSubmitterFields[] = {
     {"Job",
      "Stop Region Namespace ID Name Type Priority Datacenters NodePool Constraints TaskGroups Meta "
      "Retain Status StatusDescription Stable Version SubmitTime CreateIndex ModifyIndex "
-     "JobModifyIndex"},
+     "JobModifyIndex After OnFailure"},
     {"Meta", model::kSubmittedMeta},
     {"TaskGroups",
      "Name Count Constraints RestartPolicy ReschedulePolicy Disconnect Tasks EphemeralDisk "
@@ -129,7 +137,111 @@ Result<void> check_item_resources(const model::Resources& asked, const Context& 
     return {};
 }
 
+/// Removes the labels and numbers, for which no list of keys can be written, after checking them.
+Result<void> take_labels(StringMap& meta, const Context& context) {
+    std::size_t count = 0;
+    std::size_t bytes = 0;
+    for (const auto& [key, value] : meta) {
+        if (!key.starts_with(model::kLabelMetaPrefix)) {
+            continue;
+        }
+        NL_TRY_VOID(check_controls_level("have labels", context));
+        // Administrators' terminals show them.
+        const auto is_control = [](unsigned char c) { return c < ' ' && c != '\n' && c != '\t'; };
+        if (!is_portable_name(key.substr(model::kLabelMetaPrefix.size())) ||
+            std::ranges::any_of(value, is_control)) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "a label needs a name of letters, digits and \"-_.@\", and a value without control "
+                "characters"
+            );
+        }
+        ++count;
+        bytes += key.size() + value.size();
+    }
+    if (count > kLabelsMax || bytes > kLabelBytesMax) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "the job has {} labels of {} bytes, but the limits are {} and {}",
+            count,
+            bytes,
+            kLabelsMax,
+            kLabelBytesMax
+        );
+    }
+    std::erase_if(meta, [&](const auto& entry) {
+        // The state replaces the numbers that a client sends.
+        return entry.first.starts_with(model::kLabelMetaPrefix) ||
+               (entry.first == model::kNumbersMeta && state::has_submission_controls(context.state)
+               );
+    });
+    return {};
+}
+
+/// Rejects a new dependency that could never be met, because it names no earlier batch job.
+Result<void> check_new_predecessors(const model::Job& job, const Context& context) {
+    const auto old = job.after.empty() ? nullptr : context.state.job(job.namespace_, job.id);
+    std::size_t count = 0;
+    for (const model::Dependency& dependency : job.after) {
+        const std::string_view id = server::predecessor_id(dependency);
+        if (id.empty()) {
+            continue;
+        }
+        NL_TRY_VOID(check_controls_level("wait for another", context));
+        if (++count > kPredecessorsMax) {
+            return fail(
+                ErrorCode::InvalidArgument, "a job can wait for at most {} others", kPredecessorsMax
+            );
+        }
+        if (old != nullptr && std::ranges::count(old->after, dependency) > 0) {
+            continue;
+        }
+        const Index before = old != nullptr ? old->create_index : Index(UINT64_MAX);
+        const auto other = context.state.job(job.namespace_, id);
+        const bool never_ends =
+            other != nullptr && (other->type != "batch" || !is_scheduled(*other));
+        const char* const problem =
+            never_ends ? "is not a batch job that runs once"
+            : other != nullptr && other->create_index >= before
+                ? "was not submitted before this one"
+            : server::predecessor_state(context.state, job.namespace_, id, before) ==
+                    server::PredecessorState::Unknown
+                ? "does not exist"
+                : nullptr;
+        if (problem != nullptr) {
+            return fail(
+                ErrorCode::InvalidArgument, "cannot wait for job \"{}\", because it {}", id, problem
+            );
+        }
+    }
+    return {};
+}
+
 }  // namespace
+
+Result<void> check_controls_level(std::string_view ability, const Context& context) {
+    if (!state::has_submission_controls(context.state)) {
+        return fail(
+            ErrorCode::InvalidArgument, "a job cannot {} yet: {}", ability, state::kRaiseLevelAdvice
+        );
+    }
+    return {};
+}
+
+Result<void> prepare_hold(model::Job& job, const Context& context) {
+    NL_TRY_VOID(check_controls_level("be submitted on hold", context));
+    if (!has_user_task(job) || context.state.job(job.namespace_, job.id) != nullptr) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "only a new job of `job submit -here` can be submitted on hold"
+        );
+    }
+    // A hold is the pause of a run, which only workflows have.
+    if (!model::is_workflow(job)) {
+        job.on_failure = "finish";
+    }
+    return {};
+}
 
 Result<void> check_submitter_level(const Context& context) {
     if (!state::has_submitter_jobs(context.state)) {
@@ -157,7 +269,7 @@ Result<void> check_may_submit_here(const Context& context) {
 Result<void> check_submitter_job(const model::Job& job, const Context& context) {
     const bool is_owned = model::is_member_namespace(job.namespace_);
     if (!is_owned && !has_user_task(job)) {
-        return {};
+        return check_new_predecessors(job, context);
     }
     if ((is_owned || context.agent->acl_enabled) &&
         caller_of(context).acl->own_namespace() != job.namespace_) {
@@ -181,7 +293,17 @@ Result<void> check_submitter_job(const model::Job& job, const Context& context) 
     if (const auto& resources = job.task_groups[0].tasks[0].resources) {
         NL_TRY_VOID(check_item_resources(*resources, context));
     }
-    return check_submitter_fields("Job", wire::to_value(job));
+    if (std::ranges::count(job.after, std::string_view(), server::predecessor_id) > 0) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "a job that runs as its submitter can wait only for \"{}ID\"",
+            model::kSubmissionDependency
+        );
+    }
+    NL_TRY_VOID(check_new_predecessors(job, context));
+    model::Job rest = job;
+    NL_TRY_VOID(take_labels(rest.meta, context));
+    return check_submitter_fields("Job", wire::to_value(rest));
 }
 
 std::optional<Outcome> prepare_submitter_job(

@@ -30,4 +30,10 @@ Result<state::VariableRow> seal_environment(
     const model::Job& job, const std::string& environment, const Context& context
 );
 
+/// Fails unless state::has_submission_controls(). `ability` completes "a job cannot".
+Result<void> check_controls_level(std::string_view ability, const Context& context);
+
+/// Checks that the job can be submitted on hold, and makes it a workflow if it is none.
+Result<void> prepare_hold(model::Job& job, const Context& context);
+
 }  // namespace nl::api

@@ -9,6 +9,7 @@
 #include "api/routes.h"
 #include "api/runs/recorded_runs.h"
 #include "api/runs/run_info.h"
+#include "api/runs/submissions.h"
 #include "api/status.h"
 #include "jobspec/step_graph.h"
 #include "model/runs/steps.h"
@@ -278,6 +279,17 @@ constexpr Route kJobStepRoutes[] = {
     {{kPut, "/v1/job/{id*}/run/pause", Where::Leader, "ns:submit-job|owner", ""},
      "Pause a run so that no new steps start, or resume it with End.",
      pause_run},
+    {{kPut, "/v1/job/{id*}/items/cancel", Where::Leader, "ns:submit-job|ns:deregister-job", ""},
+     "Cancel waiting or running items of an array.",
+     cancel_job_items,
+     {.body = "{Inputs:[]string Indexes:[]integer}"}},
+    {{kPut, "/v1/job/{id*}/items/requeue", Where::Leader, "ns:alloc-lifecycle", ""},
+     "Stop running items of a batch job, and start them again without using an attempt.",
+     requeue_job_items,
+     {.body = "{Inputs:[]string Indexes:[]integer}"}},
+    {{kGet, "/v1/submissions", Where::Server, "ns:read-job", "number active since"},
+     "List the jobs that run as their submitter, with their numbers, labels and items.",
+     list_submissions},
     {{kPut, "/v1/job/{id*}/backfill", Where::Leader, "ns:submit-job", ""},
      "Create the missing launches of a periodic job in a date range.",
      backfill},

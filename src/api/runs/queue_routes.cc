@@ -10,6 +10,7 @@
 #include "api/status.h"
 #include "jobspec/step_graph.h"
 #include "model/runs/steps.h"
+#include "model/runs/submission_numbers.h"
 #include "model/runs/submitter.h"
 #include "server/evals/parent_gates.h"
 #include "server/evals/queue_answers.h"
@@ -102,12 +103,19 @@ Outcome list_queued_jobs(
          .job_id = text_param(request, "job"),
          .limit = options.per_page == 0 ? kQueueJobsDefault : options.per_page},
         [](const server::QueueReport& report, const Context& now) {
-            std::vector<server::QueuedJob> jobs = report.jobs;
             server::QueueAnswers answers;
-            for (server::QueuedJob& job : jobs) {
-                job.standing = standing_of(job, answers, now);
+            std::string json = "[";
+            for (server::QueuedJob queued : report.jobs) {
+                queued.standing = standing_of(queued, answers, now);
+                json += json.size() > 1 ? "," : "";
+                wire::append_json(json, queued);
+                // The queue itself knows nothing of numbers.
+                const auto job = now.state.job(queued.namespace_, queued.job_id);
+                if (const std::int64_t number = job ? model::submission_number(*job) : 0) {
+                    json.insert(json.size() - 1, fmt::format(",\"Number\":{}", number));
+                }
             }
-            Response out = json_response(wire::to_json(jobs));
+            Response out = json_response(json + "]");
             out.headers.push_back({"X-Nomad-Total", fmt::format("{}", report.total)});
             return out;
         }
@@ -206,6 +214,8 @@ struct RunningJob {
     std::int64_t start_time{};
     /// By node ID.
     Map<RunningOnNode> nodes{};
+    /// See model/runs/submission_numbers.h.
+    std::int64_t number{};
 
     NL_FIELDS(
         RunningJob,
@@ -216,7 +226,8 @@ struct RunningJob {
         (5, cpu),
         (6, memory_mb),
         (7, start_time),
-        (8, nodes)
+        (8, nodes),
+        (9, number)
     )
 };
 
@@ -234,6 +245,7 @@ Result<Look> running_jobs(const Context& c, const Query& query) {
             const model::ACLToken* token = c.state.acl_token(job.nomad_token_id);
             running.namespace_ = job.namespace_;
             running.job_id = job.id;
+            running.number = model::submission_number(job);
             running.submitter_name =
                 token != nullptr ? token->name : model::namespace_owner(job.namespace_);
             running.start_time = alloc.create_time();

@@ -220,7 +220,7 @@ model::RunInfo run_info(const Context& context, const model::Run& run, const mod
     const bool has_begun =
         std::ranges::any_of(states, [](StepState state) { return state != StepState::Waiting; });
     const std::string job_waits =
-        has_begun ? "" : server::external_wait_reason(context.state, run, job->after);
+        has_begun ? "" : server::job_wait_reason(context.state, run, *job);
     const std::string turn = has_begun ? "" : server::queue_wait_reason(context.state, run);
     for (std::uint32_t i = 0; i < steps.size(); ++i) {
         out.steps[i].after = job->task_groups[i].after;

@@ -1,6 +1,7 @@
 #include "cli/context.h"
 #include "cli/follow/monitor.h"
 #include "cli/requests/lookup.h"
+#include "cli/runs/cancel_items.h"
 #include "cli/runs/queue.h"
 
 #include <algorithm>
@@ -46,6 +47,14 @@ Result<int> stop_one(Context& context, Api& api, const std::string& typed) {
         return stop_children(context, api, typed);
     }
     NL_TRY(const FoundJob found, find_job(context, api, typed));
+    if (context.flags().given("item")) {
+        const std::string question =
+            fmt::format("Are you sure you want to cancel items of job \"{}\"?", found.id);
+        const auto code = found.by_prefix && !context.on("yes")
+                              ? context.declined(question, "Cancelling job stop")
+                              : std::nullopt;
+        return code ? *code : cancel_named_items(context, api, found.id);
+    }
     const bool multiregion = !Doc(found.stub)["Multiregion"].is_null() && !context.on("global");
     if ((found.by_prefix || multiregion) && !context.on("yes")) {
         const std::string question =
@@ -88,6 +97,21 @@ Result<int> stop_one(Context& context, Api& api, const std::string& typed) {
 }
 
 Result<int> stop_jobs(Context& context, Api& api) {
+    if (context.flags().given("item")) {
+        for (const char* flag :
+             {"purge", "children", "global", "no-shutdown-delay", "eval-priority"}) {
+            if (context.flags().given(flag)) {
+                return context.usage_error(
+                    fmt::format("Flag -item cannot be combined with -{}", flag)
+                );
+            }
+        }
+        if (context.arguments().size() > 1) {
+            return context.usage_error(
+                "Flag -item takes one job. To cancel several items, repeat -item"
+            );
+        }
+    }
     const std::string chosen = api.settings().namespace_;
     int worst = 0;
     for (const std::string& typed : context.arguments()) {
@@ -104,6 +128,10 @@ std::vector<FlagSpec> job_stop_flags() {
         verbose_flag(),
         bool_flag("purge", "Also delete the job from the cluster's state."),
         bool_flag("children", "Stop all waiting and running children of the job, but not the job itself."),
+        list_flag(
+            "item",
+            "Cancel only the item of an array that has this input. The other items continue."
+        ),
         bool_flag("global", "Stop a multi-region job in all regions."),
         bool_flag("no-shutdown-delay", "Do not wait for shutdown_delay."),
         bool_flag("yes", "Answer yes to every question."),
@@ -124,6 +152,7 @@ void add_job_stop_commands(Registry& registry) {
         .example("job stop web")
         .example("job stop -purge -yes web")
         .example("job stop -children render")
+        .example("job stop -item data/7.csv fit-3fa9c2d1")
         .flags(job_stop_flags())
         .alias("stop");
 }

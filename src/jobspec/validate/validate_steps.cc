@@ -4,6 +4,7 @@
 #include "jobspec/validate/findings.h"
 #include "jobspec/validate/validate_outputs.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitted.h"
 
 namespace nl::jobspec {
 
@@ -65,7 +66,20 @@ void check_other_places(const model::Job& job, Mistakes& out) {
             }
         }
     };
-    check("After", job.after, true);
+    std::vector<model::Dependency> external;
+    for (const model::Dependency& dependency : job.after) {
+        if (!dependency.name.starts_with(model::kSubmissionDependency)) {
+            external.push_back(dependency);
+        } else if (job.type != "batch" || dependency.name == model::kSubmissionDependency ||
+                   !one_of(dependency.until, {"", "succeeded", "completed", "failed"})) {
+            out.add(
+                "After: {} must name a job that a batch job waits for until it has succeeded, "
+                "completed or failed",
+                quoted(dependency.name)
+            );
+        }
+    }
+    check("After", external, true);
     if (job.periodic) {
         check("Periodic.After", job.periodic->after, false);
     }

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "model/job/change_modes.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitted.h"
 #include "sched/place/placer.h"
 #include "sched/reconcile/availability.h"
 #include "sched/reconcile/group_capacity.h"
@@ -115,6 +116,7 @@ void fill(
         a.awaits_successor = true;
         a.successor = details.replacement->successor;
     }
+    a.is_requeued = view.server_terminal() && view.desired_description() == model::kItemRequeued;
     a.keeps_index = state::keeps_high_index(snapshot, view);
     if (!a.followup_eval_id.is_nil()) {
         const model::Evaluation* next = snapshot.eval(a.followup_eval_id);

@@ -68,6 +68,12 @@ void Reconciler::keep_places(GroupPass& pass) {
     for (const std::uint32_t index : in_.settled_items) {
         static_cast<void>(pass.places.claim(index));
     }
+    for (std::size_t i = 0; step_ != nullptr && i < step_->cancelled.size(); ++i) {
+        static_cast<void>(pass.places.claim(step_->cancelled[i]));
+    }
+    for (const Alloc* alloc : sorted.exiting) {
+        static_cast<void>(pass.places.claim(alloc->name_index));
+    }
     drop_superseded_failures(sorted);
     const std::vector<Pair> pairs = take_pairs(sorted, pass.changes);
     keep_best(pass, sorted.keep);

@@ -4,10 +4,12 @@
 #include "base/check.h"
 #include "model/allocation/instance_data.h"
 #include "model/job/restart_modes.h"
+#include "model/runs/submitted.h"
 #include "sched/reconcile/item_reruns.h"
 #include "sched/reconcile/reconciler.h"
 #include "sched/reconcile/reschedule.h"
 #include "sched/reconcile/update_kind.h"
+#include "state/queries/item_controls.h"
 
 #include <algorithm>
 #include <set>
@@ -96,6 +98,11 @@ Reconciler::Sorted Reconciler::sort(const model::TaskGroup& group, const Allocs&
         if (is_earlier_attempt(*alloc)) {
             continue;
         }
+        const bool is_cancelled = state::is_item_cancelled(step_, alloc->name_index);
+        if (is_cancelled || (alloc->is_requeued && same_version(*alloc, *in_.job))) {
+            sort_interrupted(*alloc, sorted);
+            continue;
+        }
         if (batch_ && finished && !item_runs_again(*alloc, group)) {
             const bool has_result =
                 alloc->desired == AllocDesiredStatus::Run || alloc->has_done_its_work;
@@ -123,6 +130,24 @@ Reconciler::Sorted Reconciler::sort(const model::TaskGroup& group, const Allocs&
         }
     }
     return sorted;
+}
+
+void Reconciler::sort_interrupted(const Alloc& alloc, Sorted& sorted) {
+    if (alloc.tracker != nullptr) {
+        sorted.requeued.push_back(&alloc);
+    }
+    if (is_finished(alloc)) {
+        return;
+    }
+    if (is_lost(alloc)) {
+        mark_lost(alloc);
+        return;
+    }
+    // A plan that was made before the cancellation may have placed it.
+    if (alloc.desired == AllocDesiredStatus::Run) {
+        stop(alloc, model::kItemCancelled);
+    }
+    sorted.exiting.push_back(&alloc);
 }
 
 bool Reconciler::is_older(const Alloc& alloc) const {

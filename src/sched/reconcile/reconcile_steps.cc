@@ -72,7 +72,7 @@ std::size_t Reconciler::parallel_room(std::int64_t limit, const Sorted& sorted, 
     if (limit <= 0) {
         return all;
     }
-    std::int64_t live = 0;
+    std::int64_t live = std::ssize(sorted.exiting);
     for (const auto* list : {&sorted.keep, &sorted.migrate, &sorted.unknown, &sorted.replaced}) {
         live +=
             std::ranges::count_if(*list, [](const Alloc* alloc) { return !is_finished(*alloc); });

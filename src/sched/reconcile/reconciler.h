@@ -52,8 +52,10 @@ private:
         Allocs replaced;
         /// Stopped, or to be, and not replaced.
         Allocs vacated;
-        /// Retries that returned to the queue without running (model/runs/node_faults.h).
+        /// Retries that returned to the queue, by request or after a node's fault.
         Allocs requeued;
+        /// Cancelled or requeued items, which hold their place until they have exited.
+        Allocs exiting;
     };
 
     /// The places of a group's count, each with a name of its own.
@@ -138,7 +140,8 @@ private:
     void roll_out(GroupPass& pass);
     /// Returns what is left of `limit`.
     std::size_t place_missing(GroupPass& pass, std::size_t limit);
-    /// Places a vacant instance, unless it would repeat an earlier version that has succeeded there.
+    /// Places a vacant instance, unless it would repeat an earlier version that has succeeded
+    /// there.
     bool place_vacant(GroupPass& pass, std::uint32_t index);
     /// `limit` counts only for a group that is updated in steps.
     void replace_outdated(GroupPass& pass, std::size_t limit);
@@ -183,6 +186,8 @@ private:
     /// Finished under an older definition: a batch job that was changed runs again.
     bool is_older(const Alloc& alloc) const;
     void sort_finished(const model::TaskGroup& group, const Alloc& alloc, Sorted& sorted);
+    /// Sorts an attempt of an item that a user has cancelled or requeued.
+    void sort_interrupted(const Alloc& alloc, Sorted& sorted);
     /// A new version gives what failed under an older one another chance at once, whatever the
     /// policy has left: else a version that changes nothing for the group (a return to the last
     /// stable one, say) would wait for it in vain. What must be replaced anyway goes with the

@@ -2,6 +2,7 @@
 
 #include "model/runs/steps.h"
 #include "sched/reconcile/group_capacity.h"
+#include "state/queries/item_controls.h"
 #include "state/queries/replacements.h"
 
 #include <map>
@@ -20,6 +21,13 @@ bool has_step_ended(
         run == nullptr ? nullptr : snapshot.run_step(run->id, previous.task_group());
     return step != nullptr && step->modify_index > plan.snapshot_index &&
            !model::is_running(step->state);
+}
+
+/// Returns the step of a job that has only one, or null.
+const model::RunStep* only_step(const state::Snapshot& snapshot, const model::Job& job) {
+    const bool is_array = job.task_groups.size() == 1 && model::is_workflow(job);
+    const model::Run* run = is_array ? snapshot.run_of_version(job) : nullptr;
+    return run == nullptr ? nullptr : snapshot.run_step(run->id, job.task_groups[0].name);
 }
 
 }  // namespace
@@ -54,7 +62,12 @@ std::vector<std::uint32_t> stale_placements(
         room = room ? room : sched::room_to_stop(snapshot, previous, now);
         return --*room < 0;
     };
+    const model::RunStep* array = only_step(snapshot, *plan.job);
     for (const model::Placement& placement : plan.placements) {
+        if (state::is_item_cancelled(array, placement.name_index)) {
+            out.push_back(placement.number);
+            continue;
+        }
         if (placement.previous_allocation.is_nil()) {
             continue;
         }

@@ -2,9 +2,12 @@
 
 #include "base/check.h"
 #include "model/runs/steps.h"
+#include "model/runs/submission_numbers.h"
 #include "model/runs/submitter.h"
 #include "model/runs/submitter_notes.h"
 #include "sched/reconcile/item_reruns.h"
+#include "server/runs/run_waits.h"
+#include "state/queries/item_controls.h"
 #include "state/queries/job_allocs.h"
 
 #include <algorithm>
@@ -57,9 +60,11 @@ public:
            : known.live    ? out_.running
                            : out_.waiting);
         out_.reused += known.is_reused ? 1 : 0;
+        out_.cancelled += outcome == ItemOutcome::Cancelled ? 1 : 0;
         has_lost_ = has_lost_ || outcome == ItemOutcome::Lost;
         has_started_ = has_started_ || known.count > 0;
-        if (listed_ == ListedItems::None || (listed_ == ListedItems::Failed && !has_failed)) {
+        if (listed_ == ListedItems::None || (listed_ == ListedItems::Failed && !has_failed) ||
+            (listed_ == ListedItems::Unfinished && outcome)) {
             return nullptr;
         }
         JobItem& item = out_.items.emplace_back();
@@ -71,6 +76,7 @@ public:
             fill(item, *known.record);
         } else if (!outcome && known.live) {
             item.alloc_id = known.live->id();
+            item.stopping = known.live->server_terminal();
             for (const auto& [name, task] : known.live->task_states()) {
                 item.start_time = std::max(item.start_time, task.started_at.unix_ns);
             }
@@ -114,6 +120,7 @@ private:
         item.end_time = record.ended.unix_ns;
         item.cpu_time = record.cpu_time;
         item.peak_memory_bytes = record.peak_memory_bytes;
+        item.stdout_bytes = record.stdout_bytes;
         if (record.group != nullptr) {
             item.job_version = record.group->job_version;
             item.memory_mb = record.group->memory_mb;
@@ -233,6 +240,7 @@ private:
 std::optional<ItemOutcome> current_outcome(
     const state::Snapshot& snapshot,
     const ItemAttempts& item,
+    std::uint32_t index,
     const model::RunStep* step,
     bool is_over
 ) {
@@ -246,6 +254,9 @@ std::optional<ItemOutcome> current_outcome(
     if (item.live) {
         return std::nullopt;
     }
+    if (state::is_item_cancelled(step, index)) {
+        return ItemOutcome::Cancelled;
+    }
     if (step != nullptr ? model::is_over(step->state) : is_over) {
         return item.record != nullptr ? item.record->outcome : ItemOutcome::Stopped;
     }
@@ -255,23 +266,58 @@ std::optional<ItemOutcome> current_outcome(
     return item.record->outcome;
 }
 
-std::string killed_leftovers(const state::Snapshot& snapshot, const Uuid& alloc_id) {
-    const auto alloc = snapshot.alloc(alloc_id);
-    if (!alloc || alloc->group().tasks.empty() ||
-        alloc->group().tasks.front().driver != model::kUserDriver) {
-        return "";
+/// Adds what only the item's allocation knows.
+void add_alloc_facts(const state::Snapshot& snapshot, JobItem& item) {
+    const auto alloc = snapshot.alloc(item.alloc_id);
+    if (!alloc) {
+        return;
+    }
+    item.node_name = alloc->node_name();
+    if (alloc->group().tasks.empty() || alloc->group().tasks.front().driver != model::kUserDriver) {
+        return;
     }
     for (const auto& [name, task] : alloc->task_states()) {
         for (const model::TaskEvent& event : task.events) {
-            if (event.driver_message.starts_with(model::kKilledLeftoversMessage)) {
-                return event.driver_message.substr(model::kKilledLeftoversMessage.size());
+            item.signal = event.type == "Terminated" ? event.signal : item.signal;
+            if (item.killed.empty() &&
+                event.driver_message.starts_with(model::kKilledLeftoversMessage)) {
+                item.killed = event.driver_message.substr(model::kKilledLeftoversMessage.size());
             }
         }
     }
-    return "";
+}
+
+/// `run` may be null.
+void add_wait_reason(
+    const state::Snapshot& snapshot, const model::Job& job, const model::Run* run, JobItems& out
+) {
+    const auto has_begun = [](const model::RunStep& step) { return !step.began.is_zero(); };
+    const bool is_unstarted =
+        run != nullptr && std::ranges::none_of(snapshot.run_steps(run->id), has_begun);
+    if (out.waiting == 0) {
+        out.reason = is_unstarted ? run->why : "";
+        return;
+    }
+    const model::JobSummary* summary = snapshot.job_summary(job.namespace_, job.id);
+    out.held = (is_unstarted && run->paused) || (summary != nullptr && summary->paused);
+    out.reason = is_unstarted ? job_wait_reason(snapshot, *run, job) : "";
+    out.waits_for_dependency = !out.reason.empty();
+    out.reason = out.held ? "it is on hold" : out.reason;
 }
 
 }  // namespace
+
+std::shared_ptr<const model::Job> launched_version(
+    const state::Snapshot& snapshot, const std::shared_ptr<const model::Job>& job
+) {
+    auto version = job;
+    while (version != nullptr && version->stop) {
+        version = version->version == 0
+                      ? nullptr
+                      : snapshot.job_version(job->namespace_, job->id, version->version - 1);
+    }
+    return version != nullptr ? version : job;
+}
 
 JobItems job_items(
     const state::Snapshot& snapshot, const model::Job& job, bool is_over, ListedItems listed
@@ -288,16 +334,20 @@ JobItems job_items(
         for (std::uint32_t index = 0; const ItemAttempts* known = attempts.find(group.name, index);
              ++index) {
             if (JobItem* item =
-                    list.add(current_outcome(snapshot, *known, step, is_over), *known)) {
+                    list.add(current_outcome(snapshot, *known, index, step, is_over), *known)) {
                 item->group = group.name;
                 item->index = index;
                 item->input = state::input_text(state::inputs_of(group, step), index);
-                item->killed = killed_leftovers(snapshot, item->alloc_id);
+                item->number = model::item_number(job, index);
+                add_alloc_facts(snapshot, *item);
                 item->memory_mb = item->memory_mb > 0 ? item->memory_mb : memory_mb;
             }
         }
     }
-    return list.finish(run, is_over);
+    JobItems out = list.finish(run, is_over);
+    out.number = model::submission_number(job);
+    add_wait_reason(snapshot, job, run, out);
+    return out;
 }
 
 JobItems recorded_items(

@@ -8,6 +8,7 @@
 #include "state/snapshot.h"
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -37,6 +38,14 @@ struct JobItem {
     /// Names the background processes that were killed after a success, whose output may be cut
     /// off.
     std::string killed{};
+    /// See model/runs/submission_numbers.h; 0 if it has none.
+    std::int64_t number{};
+    /// These two are known as long as the allocation is stored.
+    std::string node_name{};
+    std::int64_t signal{};
+    /// True if it is running, and has been told to stop.
+    bool stopping{};
+    std::optional<std::int64_t> stdout_bytes{};
 
     NL_FIELDS(
         JobItem,
@@ -54,7 +63,12 @@ struct JobItem {
         (12, cpu_time),
         (13, peak_memory_bytes),
         (14, memory_mb),
-        (15, killed)
+        (15, killed),
+        (16, number),
+        (17, node_name),
+        (18, signal),
+        (19, stopping),
+        (30, stdout_bytes)
     )
 };
 
@@ -75,6 +89,15 @@ struct JobItems {
     /// The part of the successes that come from earlier runs.
     std::int64_t reused{};
     std::vector<JobItem> items{};
+    /// The part of the stopped items that were cancelled singly.
+    std::int64_t cancelled{};
+    /// See model/runs/submission_numbers.h; 0 if the job has none.
+    std::int64_t number{};
+    /// True if the job starts no items until it is released.
+    bool held{};
+    bool waits_for_dependency{};
+    /// Why a hold or a dependency keeps the job from starting, or has ended it; otherwise "".
+    std::string reason{};
 
     NL_FIELDS(
         JobItems,
@@ -89,11 +112,22 @@ struct JobItems {
         (9, failed),
         (10, stopped),
         (11, reused),
-        (12, items)
+        (12, items),
+        (13, cancelled),
+        (14, number),
+        (15, held),
+        (16, waits_for_dependency),
+        (17, reason)
     )
 };
 
-enum class ListedItems : unsigned char { All, Failed, None };
+enum class ListedItems : unsigned char { All, Failed, Unfinished, None };
+
+/// Returns the newest version of the job that is not stopped, or else the job itself. Stopping a
+/// job creates a version that runs nothing.
+std::shared_ptr<const model::Job> launched_version(
+    const state::Snapshot& snapshot, const std::shared_ptr<const model::Job>& job
+);
 
 /// Describes a stored version of a batch job. `is_over` is true if it will start nothing more.
 JobItems job_items(

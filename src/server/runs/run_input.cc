@@ -3,8 +3,10 @@
 #include "model/runs/output.h"
 #include "model/runs/reused_outputs.h"
 #include "model/runs/steps.h"
+#include "sched/place/submitter_items.h"
 #include "server/runs/earlier_results.h"
 #include "server/runs/empty_lists.h"
+#include "state/queries/item_controls.h"
 #include "state/queries/run_values.h"
 
 #include <fmt/format.h>
@@ -241,9 +243,23 @@ void send_groups_only(protocol::AllocChanges& changes) {
     }
 }
 
+void add_item_restarts(protocol::AllocChanges& changes, const state::Snapshot& snapshot) {
+    if (std::ranges::none_of(changes.jobs, [](const auto& job) {
+            return std::ranges::any_of(job->task_groups, sched::runs_as_submitter);
+        })) {
+        return;
+    }
+    for (protocol::PushedAlloc& pushed : changes.changed) {
+        if (const auto view = snapshot.alloc(pushed.alloc.id); view && !view->terminal()) {
+            pushed.alloc.item_restarts = state::count_earlier_attempts(snapshot, *view);
+        }
+    }
+}
+
 }  // namespace
 
 void add_run_input(protocol::AllocChanges& changes, const state::Snapshot& snapshot) {
+    add_item_restarts(changes, snapshot);
     if (std::ranges::none_of(changes.jobs, [](const auto& job) {
             return model::is_workflow(*job) || reads_outputs(*job, model::kOutputSource);
         })) {

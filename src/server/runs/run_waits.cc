@@ -1,6 +1,7 @@
 #include "server/runs/run_waits.h"
 
 #include "server/evals/parent_gates.h"
+#include "server/runs/predecessors.h"
 #include "state/queries/external_dependencies.h"
 
 #include <fmt/format.h>
@@ -25,6 +26,13 @@ std::string external_wait_reason(
         }
     }
     return "";
+}
+
+std::string job_wait_reason(
+    const state::Snapshot& state, const model::Run& run, const model::Job& job
+) {
+    const std::string why = external_wait_reason(state, run, job.after);
+    return why.empty() ? check_predecessors(state, job).reason : why;
 }
 
 std::string queue_wait_reason(const state::Snapshot& state, const model::Run& run) {
@@ -67,7 +75,7 @@ std::string why_run_waits(
             of_step = external_wait_reason(state, run, job.task_groups[step.number].after);
         }
     }
-    std::string why = has_begun ? "" : external_wait_reason(state, run, job.after);
+    std::string why = has_begun ? "" : job_wait_reason(state, run, job);
     why = why.empty() ? queue_wait_reason(state, run) : why;
     return why.empty() ? of_step : why;
 }

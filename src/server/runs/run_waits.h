@@ -20,6 +20,11 @@ std::string external_wait_reason(
     const state::Snapshot& state, const model::Run& run, const std::vector<model::Dependency>& after
 );
 
+/// Describes the first unmet dependency of the whole job.
+std::string job_wait_reason(
+    const state::Snapshot& state, const model::Run& run, const model::Job& job
+);
+
 /// Describes a wait for the run of an earlier version, or for other launches of the same job.
 std::string queue_wait_reason(const state::Snapshot& state, const model::Run& run);
 

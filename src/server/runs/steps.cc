@@ -95,6 +95,7 @@ void Steps::track_run(const model::Run& row, const state::Snapshot& snapshot) {
         run.steps[i].taken_from = step->taken_from;
         run.steps[i].items = step->items;
         run.steps[i].reused = step->reused;
+        count_cancelled(run, *step);
         count_reused(run, i);
         run.walk.set(i, step->state, false);
         if (is_running(step->state)) {
@@ -108,6 +109,23 @@ void Steps::track_run(const model::Run& row, const state::Snapshot& snapshot) {
     }
     for (const state::AllocView alloc : snapshot.allocs_of_job(row.namespace_, row.job_id)) {
         note_alloc(run, alloc.id(), snapshot);
+    }
+}
+
+void Steps::count_cancelled(Run& run, const model::RunStep& row) {
+    if (row.cancelled.empty()) {
+        return;
+    }
+    Step& step = run.steps.at(row.number);
+    step.copies.resize(row.cancelled.back() + std::size_t{1});
+    for (const std::uint32_t index : row.cancelled) {
+        step.copies.at(index
+        ) = {.alloc = {}, .made = {}, .outcome = Outcome::Cancelled, .is_cancelled = true};
+        count_copy(step, step.copies[index], 1);
+    }
+    // With nothing left to run, the run does not wait for its release or its predecessors.
+    if (row.state == StepState::Waiting && step.cancelled >= step.count) {
+        run.walk.cancel(2, "all items were cancelled");
     }
 }
 
@@ -241,7 +259,8 @@ void Steps::node_changed(const Uuid& node, const state::Snapshot& snapshot) {
         if (!sched::runs_one_item_per_core(snapshot, *run.job) || !is_running(run.walk.state(0))) {
             continue;
         }
-        if (const Step& step = run.steps.at(0); step.live + step.done + step.failed < step.count) {
+        if (const Step& step = run.steps.at(0);
+            step.live + step.done + step.failed + step.cancelled < step.count) {
             run.wants_placing = true;
             due_.insert(id);
         }
@@ -252,6 +271,7 @@ void Steps::count_copy(Step& step, const Copy& copy, std::int64_t by) {
     step.live += copy.outcome == Outcome::Live ? by : 0;
     step.done += copy.outcome == Outcome::Done ? by : 0;
     step.failed += copy.outcome == Outcome::Failed ? by : 0;
+    step.cancelled += copy.outcome == Outcome::Cancelled ? by : 0;
     step.retrying += copy.outcome == Outcome::Retry ? by : 0;
     step.healthy += copy.healthy ? by : 0;
 }
@@ -316,7 +336,9 @@ void Steps::note_alloc(Run& run, const Uuid& id, const state::Snapshot& snapshot
     count_copy(step, copy, -1);
     copy.alloc = id;
     copy.made = alloc->create_index();
-    copy.outcome = outcome_of(run, *alloc, snapshot);
+    copy.outcome = copy.is_cancelled && alloc->client_terminal()
+                       ? Outcome::Cancelled
+                       : outcome_of(run, *alloc, snapshot);
     run.value_bytes -= copy.value_bytes;
     step.value_bytes -= copy.value_bytes;
     copy.value_bytes = 0;
@@ -350,7 +372,8 @@ void Steps::note_alloc(Run& run, const Uuid& id, const state::Snapshot& snapshot
     run.dirty_steps.insert(*number);
     const bool makes_room = alloc->group().max_parallel > 0 && copy.outcome != Outcome::Live;
     // Once the step has finished, the scheduler stops an allocation that would otherwise restart.
-    const bool should_deregister = copy.outcome == Outcome::Failed && !alloc->client_terminal();
+    const bool should_deregister = (copy.outcome == Outcome::Failed && !alloc->client_terminal()) ||
+                                   (copy.is_cancelled && !alloc->terminal());
     run.wants_placing = run.wants_placing ||
                         ((makes_room || should_deregister) && is_running(run.walk.state(*number)));
 }
@@ -374,7 +397,7 @@ void Steps::evaluate_step(Run& run, std::uint32_t number, const state::Snapshot&
         evaluate_deployed_step(run, number, snapshot);
         return;
     }
-    const std::int64_t ended = step.done + step.failed;
+    const std::int64_t ended = step.done + step.failed + step.cancelled;
     // Fail the step that exceeds the limit. Cleanup steps still run.
     if (step.value_bytes > 0 && run.value_bytes > kRunValuesMax) {
         set(run,
@@ -396,6 +419,12 @@ void Steps::evaluate_step(Run& run, std::uint32_t number, const state::Snapshot&
         failed && run.job->on_failure == "stop" && !run.job->task_groups[number].max_failed.empty();
     if (serves && step.failed > 0) {
         set(run, number, StepState::Failed, false, step.why);
+    } else if (ended >= step.count && step.cancelled > 0 && !failed) {
+        set(run,
+            number,
+            StepState::Stopped,
+            false,
+            fmt::format("{} of {} items were cancelled", step.cancelled, step.count));
     } else if (!serves && (ended >= step.count || is_lost)) {
         set(run,
             number,
@@ -478,6 +507,7 @@ std::optional<state::commands::RunSteps> Steps::advance_run(
     }
     if (over) {
         command.state = run.walk.outcome();
+        command.why = run.why_hopeless;
         for (std::uint32_t i = 0; i < run.steps.size() && command.why.empty(); ++i) {
             if (run.walk.state(i) == StepState::Failed) {
                 command.why = fmt::format("{} failed", (*run.graph)[i].name);

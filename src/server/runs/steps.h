@@ -54,13 +54,14 @@ public:
 private:
     using JobKey = std::pair<std::string, std::string>;
 
-    enum class Outcome : unsigned char { None, Live, Retry, Done, Failed };
+    enum class Outcome : unsigned char { None, Live, Retry, Done, Failed, Cancelled };
     /// The newest allocation with a given name index.
     struct Copy {
         Uuid alloc;
         Index made;
         Outcome outcome{};
         bool healthy{false};
+        bool is_cancelled{false};
         /// The size of its output values.
         std::size_t value_bytes{0};
     };
@@ -74,6 +75,7 @@ private:
         std::int64_t live{0};
         std::int64_t done{0};
         std::int64_t failed{0};
+        std::int64_t cancelled{0};
         std::int64_t retrying{0};
         std::int64_t healthy{0};
         std::size_t value_bytes{0};
@@ -118,6 +120,8 @@ private:
         /// for one.
         bool needs_external_check{false};
         bool waits_outside{false};
+        /// Why the run can never start, if a predecessor has ended the wrong way.
+        std::string why_hopeless;
         /// True if any individual step depends on other jobs or services.
         bool has_external_steps{false};
         /// The total size of the steps' output values.
@@ -152,6 +156,7 @@ private:
         const;
     /// Finds the copies of a step that a resumed run need not run.
     void reuse_items(Run& run, std::uint32_t step, const state::Snapshot& snapshot, WallTime wall);
+    void count_cancelled(Run& run, const model::RunStep& row);
     /// Counts the step's reused copies as done.
     void count_reused(Run& run, std::uint32_t step);
     void take_result(Run& run, std::uint32_t step, const model::RunStep& result);

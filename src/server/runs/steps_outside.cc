@@ -1,5 +1,6 @@
 // Dependencies of runs on other jobs and services.
 #include "model/runs/external_dependency.h"
+#include "server/runs/predecessors.h"
 #include "server/runs/steps.h"
 #include "state/queries/external_dependencies.h"
 
@@ -34,6 +35,20 @@ void Steps::check_external_dependencies(Run& run, const state::Snapshot& snapsho
     };
     // Job-level dependencies apply only until the first step starts.
     run.waits_outside = run.fresh && std::ranges::count_if(run.job->after, is_open) > 0;
+    if (const PredecessorWait wait =
+            run.fresh ? check_predecessors(snapshot, *run.job) : PredecessorWait{};
+        wait.is_hopeless) {
+        run.waits_outside = true;
+        run.why_hopeless = wait.reason;
+        run.walk.cancel(2, wait.reason);
+    } else if (!wait.reason.empty()) {
+        run.waits_outside = true;
+        for (const model::Dependency& dependency : run.job->after) {
+            if (const std::string_view id = predecessor_id(dependency); !id.empty()) {
+                outside_[{ns, std::string(id)}].insert(run.id);
+            }
+        }
+    }
     run.walk.hold(run.held || run.waits_outside);
     for (std::uint32_t i = 0; run.has_external_steps && i < run.steps.size(); ++i) {
         const auto& outside = (*run.graph)[i].outside;

@@ -92,6 +92,9 @@ public:
         }
         forget_retried();
         inspect_run(is_over, is_current);
+        if (seen_.states.run == Run::Stopped) {
+            seen_.run.what = stop_reason();
+        }
         if (is_current) {
             inspect_tasks();
             inspect_checks();
@@ -607,6 +610,14 @@ private:
             }
         }
         return out;
+    }
+
+    /// A run that never started may have ended because of a predecessor.
+    std::string stop_reason() const {
+        const auto has_begun = [](const model::RunStep& step) { return !step.began.is_zero(); };
+        const bool has_own_reason = own_run_ != nullptr && !own_run_->why.empty() &&
+                                    std::ranges::none_of(state_.run_steps(own_run_->id), has_begun);
+        return has_own_reason ? own_run_->why : "it was stopped before it finished";
     }
 
     void look_at_workflow(const model::Run& run) {

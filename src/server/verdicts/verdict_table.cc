@@ -69,7 +69,7 @@ constexpr JobRule kJobRules[] = {
     {{.life = {Life::Over}, .run = {Run::Succeeded}},
      {Cause::Finished, Word::Finished, "", "", Source::Run}},
     {{.life = {Life::Over}, .run = {Run::Stopped}},
-     {Cause::RunStopped, Word::Stopped, "it was stopped before it finished", "", Source::Run}},
+     {Cause::RunStopped, Word::Stopped, "{what}", "", Source::Run}},
 
     // Active failures.
     {{.tasks = {Tasks::Failing}},

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
 #include "state/apply/applied_level.h"
 #include "state/queries/items.h"
@@ -90,6 +91,12 @@ void record_item(Applying& a, const AllocRow* old, const AllocView& alloc) {
         run == nullptr ? nullptr : tables.run_steps.find<StepByName>({run->id, alloc.task_group()});
     const std::int64_t count = step != nullptr ? step->count : alloc.group().count;
     model::ItemRecord record = record_of_attempt(alloc, a.time());
+    // Once a user has interrupted an item, it does not matter how it exits.
+    if (alloc.desired_description() == model::kItemCancelled) {
+        record.outcome = model::ItemOutcome::Cancelled;
+    } else if (alloc.desired_description() == model::kItemRequeued) {
+        record.outcome = model::ItemOutcome::Stopped;
+    }
     // Servers of earlier releases drop it, and all must store the same.
     if (feature_level(tables) < kStdoutBytesLevel) {
         record.stdout_bytes.reset();

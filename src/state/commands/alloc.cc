@@ -4,6 +4,7 @@
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
+#include "state/apply/item_controls.h"
 #include "state/apply/item_records.h"
 #include "state/apply/node_faults.h"
 #include "state/apply/stop_proofs.h"
@@ -245,6 +246,7 @@ Result<void> apply(Applying& a, const AllocClientUpdate& command) {
     for (const model::AllocStatus& report : command.reports) {
         if (const AllocRow* old = a.alloc(report.alloc_id)) {
             record_node_fault(a, AllocView(*old), report);
+            restart_requeued_item(a, AllocView(*old), report.client_status);
             take_report(a, report, *old, released);
         }
     }
@@ -261,6 +263,10 @@ Result<void> apply(Applying& a, const AllocDesiredTransition& command) {
     for (const TransitionItem& item : command.items) {
         const AllocRow* old = a.alloc(item.alloc_id);
         if (old == nullptr) {
+            continue;
+        }
+        if (item.requeue) {
+            requeue_item(a, AllocView(*old));
             continue;
         }
         AllocRow row = *old;

@@ -4,6 +4,7 @@
 #include "model/runs/submitter.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/apply/item_controls.h"
 #include "state/commands/alloc.h"
 #include "state/commands/job.h"
 #include "state/commands/job_amendment.h"
@@ -88,6 +89,7 @@ void retry_failed_items(Applying& a, const model::Job& job, const Range<AllocRow
         run->state != model::RunState::Running) {
         return;
     }
+    const model::Run unchanged = *run;
     AllocDesiredTransition retries;
     for (const AllocView alloc : allocs) {
         const auto& tasks = alloc.group().tasks;
@@ -97,15 +99,15 @@ void retry_failed_items(Applying& a, const model::Job& job, const Range<AllocRow
             retries.items.push_back({alloc.id(), retry_transition(alloc)});
         }
     }
+    restore_cancelled_items(a, unchanged);
     const model::RunStep* step =
         retries.items.empty()
             ? nullptr
-            : a.tables().run_steps.find<StepByName>({run->id, job.task_groups.front().name});
+            : a.tables().run_steps.find<StepByName>({unchanged.id, job.task_groups.front().name});
     if (step == nullptr) {
         return;
     }
     // This voids a command with which the leader may be about to end the step.
-    const model::Run unchanged = *run;
     a.put_run_step(model::RunStep(*step));
     a.put_run(unchanged);
     static_cast<void>(apply(a, retries));

@@ -2,13 +2,16 @@
 
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/apply/item_controls.h"
 #include "state/apply/item_records.h"
 #include "state/apply/scaling_policies.h"
 #include "state/commands/apply_job.h"
 #include "state/commands/array_changes.h"
 #include "state/commands/job_amendment.h"
+#include "state/commands/run.h"
 #include "state/commands/settings.h"
 #include "state/launch_times.h"
+#include "state/queries/items.h"
 
 #include <algorithm>
 #include <array>
@@ -196,6 +199,12 @@ Index store_version(Applying& a, const std::shared_ptr<const Job>& known, JobReg
     put_submission(a, command.submission, *stored);
     put_scaling_policies(a, *stored);
     a.begin_run(*stored, command.resume);
+    if (const model::Run* run =
+            command.hold
+                ? run_of_items(a.tables(), stored->namespace_, stored->id, version_of_job(*stored))
+                : nullptr) {
+        static_cast<void>(apply(a, RunControl{.run = run->id, .pause = true}));
+    }
     if (command.resume) {
         resume_items(a, *stored);
     }
@@ -218,6 +227,9 @@ void resize_steps(Applying& a, const Job& known, const Job& amended, const model
             model::RunStep step = *row;
             step.count = group.count;
             std::erase_if(step.reused, [&](const auto& item) { return item.index >= group.count; });
+            std::erase_if(step.cancelled, [&](std::uint32_t index) {
+                return index >= group.count;
+            });
             a.put_run_step(std::move(step));
             has_changed = true;
         }
@@ -323,6 +335,9 @@ Result<void> apply(Applying& a, JobRegister&& command) {
     if (command.environment) {
         NL_TRY_VOID(apply(a, VariableApply{.variable = std::move(*command.environment)}));
     }
+    command.job = with_item_numbers(
+        a, std::move(command.job), known.get(), static_cast<bool>(command.environment)
+    );
     Box<model::Evaluation> eval = std::move(command.eval);
     Index job_modify_index;
     const bool keeps_items = known != nullptr && feature_level(a.tables()) >= kItemRecordsLevel;

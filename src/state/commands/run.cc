@@ -1,6 +1,7 @@
 #include "state/commands/run.h"
 
 #include "state/apply/applying.h"
+#include "state/apply/item_controls.h"
 #include "state/apply/item_records.h"
 
 #include <algorithm>
@@ -68,6 +69,7 @@ void begin_again(Applying& a, Run& run, const StepAgain& again) {
     if (again.whole || !step.taken_from.is_nil()) {
         step.reused.clear();
     }
+    step.cancelled.clear();
     step.taken_from = {};
     step.items = {};
     step.done = 0;
@@ -184,8 +186,12 @@ Result<void> apply(Applying& a, const RunControl& command) {
     if (run.state == RunState::Running) {
         run.cancelled = std::max(run.cancelled, command.cancel);
         run.paused = command.pause.value_or(run.paused);
+        cancel_items(a, run, command.cancelled_items);
     }
     a.put_run(std::move(run));
+    for (const model::Evaluation& eval : command.evals) {
+        a.put_eval(eval);
+    }
     return {};
 }
 

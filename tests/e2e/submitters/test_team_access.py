@@ -49,7 +49,7 @@ def walk(lab, user, token="", methods=("GET", "PUT", "DELETE")):
     assert len(routes) > 200
     job = json.loads(json.dumps(job_of(lab)).replace(SECRET, "changed"))
     body = {"Job": job, "Jobs": [job], "JobID": lab.job, "Diff": True, "Count": 0, "Target": {"Group": "run"}, "Signal": "SIGKILL",
-            "Text": SECRET[:6], "Prefix": "", "Context": "all", "EvalIDs": [evaluation]}
+            "Text": SECRET[:6], "Prefix": "", "Context": "all", "EvalIDs": [evaluation], "Indexes": [0]}
     plan = {"socket": SOCKET, "token": token, "requests": sorted(requests), "body": body}
     responses = json.loads(lab.sh(user, "python3 ../walk_routes.py", given=json.dumps(plan), deadline=10 * DEADLINE).stdout)
     assert [one[:3] for one in responses if node_secret in one[3] or f"member:{node}" in one[3]] == []
@@ -59,7 +59,7 @@ def walk(lab, user, token="", methods=("GET", "PUT", "DELETE")):
 
 def test_the_walk_finds_the_secret_for_its_owner(lab):
     found = {path.split("?")[0] for _, path, _ in walk(lab, "one", methods=["GET"])}
-    assert {f"/v1/job/{lab.job}", f"/v1/client/fs/logs/{lab.alloc}", f"/v1/job/{lab.job}/items"} <= found
+    assert {f"/v1/job/{lab.job}", f"/v1/client/fs/logs/{lab.alloc}", f"/v1/job/{lab.job}/items", "/v1/submissions"} <= found
 
 
 @pytest.mark.parametrize("caller", ["member", "wildcard"])

@@ -1216,6 +1216,7 @@ export interface JobRegisterResponse {
   EvalCreateIndex: number;
   JobModifyIndex: number;
   Warnings: string;
+  Number: number;
 }
 
 export interface JobRestart {

@@ -1,0 +1,177 @@
+// Cancels or requeues single items of a batch job.
+#include "api/handling/body.h"
+#include "api/handling/params.h"
+#include "api/handling/writing.h"
+#include "api/jobs/submitter_jobs.h"
+#include "api/runs/submissions.h"
+#include "api/status.h"
+#include "model/runs/submitted.h"
+#include "server/runs/job_items.h"
+#include "state/commands/alloc.h"
+#include "state/commands/run.h"
+#include "state/queries/item_controls.h"
+#include "wire/json.h"
+
+#include <map>
+#include <set>
+
+namespace nl::api {
+namespace {
+
+/// The indexes of the items that were named, by whether the request has had its effect on them.
+struct ItemChanges {
+    std::vector<std::int64_t> changed{};
+    std::vector<std::int64_t> unchanged{};
+
+    NL_FIELDS(ItemChanges, (1, changed), (2, unchanged))
+};
+
+struct ChosenItems {
+    /// The version that runs, which has one group.
+    std::shared_ptr<const model::Job> job;
+    std::vector<server::JobItem> items;
+};
+
+Result<std::set<std::uint32_t>> named_item_indexes(const Value& body, const model::Job& job) {
+    const model::TaskGroup& group = job.task_groups.front();
+    const auto list_of = [&](std::string_view name) {
+        const Value* found = member(body, name);
+        return found != nullptr && found->as_list() != nullptr ? *found->as_list() : Value::List();
+    };
+    std::set<std::uint32_t> out;
+    for (const Value& one : list_of("Indexes")) {
+        const std::int64_t* index = one.as_int();
+        if (index == nullptr || *index < 0 || *index >= group.count) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "the indexes of job \"{}\" are the numbers from 0 to {}",
+                job.id,
+                group.count - 1
+            );
+        }
+        out.insert(static_cast<std::uint32_t>(*index));
+    }
+    std::map<std::string, std::vector<std::uint32_t>> by_input;
+    const Value::List* inputs = group.each.as_list();
+    for (std::uint32_t i = 0; inputs != nullptr && i < inputs->size(); ++i) {
+        const std::string* text = inputs->at(i).as_string();
+        by_input[text != nullptr ? *text : state::input_text(inputs, i)].push_back(i);
+    }
+    for (const Value& one : list_of("Inputs")) {
+        if (one.as_string() == nullptr) {
+            return fail(ErrorCode::InvalidArgument, "Inputs must be a list of strings");
+        }
+        const auto found = by_input.find(*one.as_string());
+        if (found == by_input.end()) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "job \"{}\" has no item with the input \"{}\"",
+                job.id,
+                *one.as_string()
+            );
+        }
+        out.insert(found->second.begin(), found->second.end());
+    }
+    if (out.empty()) {
+        return fail(ErrorCode::InvalidArgument, "the request must list Inputs or Indexes");
+    }
+    return out;
+}
+
+Result<ChosenItems> choose_items(
+    const Request& request, const std::string& id, bool needs_array, const Context& context
+) {
+    NL_TRY_VOID(check_controls_level("have single items cancelled or requeued", context));
+    const auto current = context.state.job(namespace_of(request), id);
+    if (current == nullptr) {
+        return fail(ErrorCode::NotFound, "job not found");
+    }
+    ChosenItems out{.job = server::launched_version(context.state, current), .items = {}};
+    const model::Job& job = *out.job;
+    if (job.type != "batch" || !is_scheduled(job) || job.gang || job.task_groups.size() != 1 ||
+        (needs_array && job.task_groups.front().each.as_list() == nullptr)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "job \"{}\" is not an array with one list of inputs, so it can only be stopped as a "
+            "whole",
+            id
+        );
+    }
+    NL_TRY(const Value body, body_object(request));
+    NL_TRY(const auto indexes, named_item_indexes(body, job));
+    const bool is_over = current->stop || current->status == "dead";
+    server::JobItems all = server::job_items(context.state, job, is_over, server::ListedItems::All);
+    for (server::JobItem& item : all.items) {
+        if (indexes.contains(static_cast<std::uint32_t>(item.index))) {
+            out.items.push_back(std::move(item));
+        }
+    }
+    return out;
+}
+
+bool is_item_unfinished(const server::JobItem& item) {
+    return item.outcome == "waiting" || item.outcome == "running";
+}
+
+/// An item may end while the command is on its way, so the reply comes from the state after it.
+Answering report_item_changes(
+    std::vector<server::JobItem> items,
+    std::function<bool(const state::Snapshot&, const server::JobItem&)> has_changed
+) {
+    return [items = std::move(items), has_changed = std::move(has_changed)](
+               const Context& now, const Applied& applied
+           ) -> Outcome {
+        ItemChanges out;
+        for (const server::JobItem& item : items) {
+            const bool is_changed = is_item_unfinished(item) && has_changed(now.state, item);
+            (is_changed ? out.changed : out.unchanged).push_back(item.index);
+        }
+        return write_response(wire::to_json(out), applied.index);
+    };
+}
+
+}  // namespace
+
+Outcome cancel_job_items(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(ChosenItems chosen, choose_items(request, path[0], true, context));
+    const model::Run* run = context.state.run_of_version(*chosen.job);
+    if (run == nullptr) {
+        return text_response(400, fmt::format("job \"{}\" has no run", path[0]));
+    }
+    commands::RunControl command{.run = run->id};
+    for (const server::JobItem& item : chosen.items) {
+        if (is_item_unfinished(item)) {
+            command.cancelled_items.push_back(static_cast<std::uint32_t>(item.index));
+        }
+    }
+    if (!command.cancelled_items.empty()) {
+        command.evals.push_back(new_eval(*chosen.job, "alloc-stop", context));
+    }
+    const auto is_cancelled = [id = run->id](const state::Snapshot& now, const auto& item) {
+        return state::is_item_cancelled(
+            now.run_step(id, item.group), static_cast<std::uint32_t>(item.index)
+        );
+    };
+    return propose(command, context, report_item_changes(std::move(chosen.items), is_cancelled));
+}
+
+Outcome requeue_job_items(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(ChosenItems chosen, choose_items(request, path[0], false, context));
+    commands::AllocDesiredTransition command;
+    for (const server::JobItem& item : chosen.items) {
+        if (item.outcome == "running") {
+            command.items.push_back({.alloc_id = item.alloc_id, .requeue = true});
+        }
+    }
+    // If the node is already down, only the scheduler can end the attempt.
+    if (!command.items.empty()) {
+        command.evals.push_back(new_eval(*chosen.job, "alloc-stop", context));
+    }
+    const auto is_requeued = [](const state::Snapshot& now, const server::JobItem& item) {
+        const auto alloc = now.alloc(item.alloc_id);
+        return alloc && alloc->desired_description() == model::kItemRequeued;
+    };
+    return propose(command, context, report_item_changes(std::move(chosen.items), is_requeued));
+}
+
+}  // namespace nl::api

@@ -1,0 +1,13 @@
+#pragma once
+// The handlers that list submissions, and that cancel or requeue single items.
+
+#include "api/routes.h"
+
+namespace nl::api {
+
+Outcome list_submissions(const Request& request, const PathValues& path, const Context& context);
+
+Outcome cancel_job_items(const Request& request, const PathValues& path, const Context& context);
+Outcome requeue_job_items(const Request& request, const PathValues& path, const Context& context);
+
+}  // namespace nl::api

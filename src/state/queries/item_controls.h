@@ -1,0 +1,20 @@
+#pragma once
+// What users have done to single items of a batch job.
+
+#include "model/runs/run.h"
+#include "state/snapshot.h"
+
+#include <algorithm>
+#include <cstdint>
+
+namespace nl::state {
+
+/// `step` may be null.
+inline bool is_item_cancelled(const model::RunStep* step, std::uint32_t index) {
+    return step != nullptr && std::ranges::binary_search(step->cancelled, index);
+}
+
+/// Returns how many attempts of the allocation's item have ended before it, in its job version.
+std::int64_t count_earlier_attempts(const Snapshot& snapshot, const AllocView& alloc);
+
+}  // namespace nl::state
