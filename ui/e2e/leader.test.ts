@@ -49,7 +49,8 @@ test('pages keep working and keep their input when the leader and then the quoru
   await jobs.getByText(/^The cluster has no leader \(lost (now|\d+ s ago)/).waitFor();
   await jobs.getByRole('link', { name: 'Overview' }).click();
   await jobs.getByText(/^\d problems? needs? attention/).waitFor();
-  await jobs.getByText(/no leader, so writes and scheduling have stopped/).waitFor();
+  // The page reports it only until the server's own report arrives, which may be at once.
+  await jobs.getByText(/no leader, (so writes and scheduling have stopped|and cannot reach)/).waitFor();
   if (process.env.UI_SHOTS) await jobs.screenshot({ path: `${SHOTS}/no-leader.png` });
   await jobs.getByRole('link', { name: 'Servers', exact: true }).click();
   await jobs
