@@ -249,6 +249,8 @@ struct ExitResult {
     bool interrupted{};
     /// Set if the command never ran because of the node's mounts: the reason.
     std::string node_fault{};
+    /// The size of this attempt's standard output, if the driver measures it.
+    std::optional<std::int64_t> stdout_bytes{};
     NL_FIELDS(
         ExitResult,
         (1, exit_code),
@@ -259,7 +261,8 @@ struct ExitResult {
         (6, cpu_time),
         (7, peak_memory_bytes),
         (8, interrupted),
-        (9, node_fault)
+        (9, node_fault),
+        (10, stdout_bytes)
     )
 
     bool succeeded() const { return exit_code == 0 && signal == 0 && error.empty(); }

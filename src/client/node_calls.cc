@@ -157,7 +157,8 @@ void Node::serve(const protocol::Call& call, Effects& out) {
             return;
         case Signal: {
             AllocRunner& r = *runner(request.alloc_id);
-            const auto number = parse_signal(request.signal.empty() ? "SIGTERM" : request.signal);
+            const auto number =
+                parse_targeted_signal(request.signal.empty() ? "SIGTERM" : request.signal);
             end_call(
                 call.call,
                 number ? r.signal(c, request.task, *number) : std::unexpected(number.error()),

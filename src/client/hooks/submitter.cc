@@ -3,8 +3,11 @@
 
 #include "model/runs/submitter.h"
 
+#include "base/value_access.h"
 #include "client/hooks/task_hooks.h"
+#include "model/runs/item_template.h"
 #include "model/runs/placeholders.h"
+#include "model/runs/submission_numbers.h"
 
 #include <utility>
 
@@ -32,6 +35,28 @@ void pass_item_input(const std::string& input, TaskSpec& spec) {
             word = with_placeholders_replaced(*text, input);
         }
     }
+}
+
+/// Replaces the placeholders in the names of files, and turns `variables` into the task's own.
+void expand_item_templates(const model::ItemFacts& facts, TaskSpec& spec) {
+    for (const char* option : {"stdin_file", "stdout_file", "stderr_file"}) {
+        if (const auto found = spec.config.find(option); found != spec.config.end()) {
+            found->second = model::expand_template(text_at(spec.config, {option}), facts);
+        }
+    }
+    const auto found = spec.config.find("variables");
+    if (found == spec.config.end() || found->second.as_map() == nullptr) {
+        return;
+    }
+    for (const auto& [name, text] : *found->second.as_map()) {
+        const std::string* value_template = text.as_string();
+        std::string value =
+            value_template != nullptr ? model::expand_template(*value_template, facts) : "";
+        if (!value.empty()) {
+            spec.env[name] = std::move(value);
+        }
+    }
+    spec.config.erase(found);
 }
 
 class SubmitterHook final : public TaskHook {
@@ -68,9 +93,20 @@ public:
         if (c.task.resources && c.task.resources->memory_max_mb > 0) {
             c.spec.env["NOMAD_MEMORY_LIMIT"] = std::to_string(c.task.resources->memory_max_mb);
         }
+        model::ItemFacts facts{
+            .node = c.node.name,
+            .job_number = static_cast<std::uint64_t>(model::submission_number(*c.alloc.job)),
+            .item_number = static_cast<std::uint64_t>(model::item_number(c.alloc)),
+            .restarts = static_cast<std::uint64_t>(c.alloc.item_restarts)
+        };
         if (const std::string* input = c.alloc.run_item.as_string()) {
             pass_item_input(*input, c.spec);
+            facts.input = *input;
         }
+        expand_item_templates(facts, c.spec);
+        c.spec.config["time_limit_ms"] = c.group.max_run_duration.value_or(Duration{}).ms();
+        c.spec.config["is_retry"] =
+            c.tried_before || !c.alloc.previous_allocation.is_nil() || c.alloc.job->version > 0;
         return {};
     }
 

@@ -1,6 +1,7 @@
 #include "client/lifecycle/signals.h"
 
 #include "base/letters.h"
+#include "model/runs/signal_target.h"
 
 #include <algorithm>
 #include <array>
@@ -33,6 +34,18 @@ Result<int> parse_signal(std::string_view name) {
         return fail(ErrorCode::InvalidArgument, "invalid signal \"{}\"", name);
     }
     return at->second;
+}
+
+Result<int> parse_targeted_signal(std::string_view name) {
+    using enum model::SignalTarget;
+    const auto target = name.ends_with(":command") ? Command
+                        : name.ends_with(":steps") ? Steps
+                                                   : ProcessGroup;
+    NL_TRY(
+        const int number,
+        parse_signal(target == ProcessGroup ? name : name.substr(0, name.rfind(':')))
+    );
+    return model::targeted_signal(number, target);
 }
 
 std::string signal_name(int signal) {

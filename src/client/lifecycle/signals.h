@@ -13,6 +13,8 @@ inline constexpr int kSigInt = 2;
 
 /// "SIGTERM", "TERM" or "sigterm" -> 15. Errors: InvalidArgument, `invalid signal "x"`.
 Result<int> parse_signal(std::string_view name);
+/// Also accepts "USR1:command" and "USR1:steps", and returns a model::targeted_signal().
+Result<int> parse_targeted_signal(std::string_view name);
 /// "SIGTERM"; "signal 40" for one without a name.
 std::string signal_name(int signal);
 

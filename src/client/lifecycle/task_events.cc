@@ -2,6 +2,7 @@
 
 #include "model/allocation/task_event_words.h"
 #include "model/runs/node_faults.h"
+#include "model/runs/submitter_notes.h"
 
 #include <utility>
 
@@ -46,6 +47,9 @@ TaskEvent terminated(const ExitResult& result) {
     event.details["oom_killed"] = result.oom_killed ? "true" : "false";
     if (!result.node_fault.empty()) {
         event.details[model::kNodeFaultDetail] = result.node_fault;
+    }
+    if (result.stdout_bytes) {
+        event.details[model::kStdoutBytesDetail] = std::to_string(*result.stdout_bytes);
     }
     if (!result.error.empty()) {
         event.message = result.error;

@@ -8,6 +8,7 @@
 #include "model/allocation/event_cause.h"
 #include "model/allocation/instance_data.h"
 #include "model/runs/node_faults.h"
+#include "model/runs/signal_target.h"
 #include "model/runs/steps.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
@@ -630,7 +631,13 @@ Result<void> TaskRunner::signal(RunnerContext& c, int number) {
     if (!has_instance()) {
         return fail(ErrorCode::FailedPrecondition, "Task not running");
     }
-    add_event(c, events::signaling(signal_name(number), "User sent signal"));
+    const int plain = model::number_of_signal(number);
+    if (plain != number && task_->driver != model::kUserDriver) {
+        return fail(
+            ErrorCode::InvalidArgument, "only a signal for `job submit -here` can have a target"
+        );
+    }
+    add_event(c, events::signaling(signal_name(plain), "User sent signal"));
     send_signal(c, number);
     return {};
 }

@@ -419,13 +419,14 @@ void Supervised::destroy(const client::TaskId& id, std::function<void(Result<voi
     });
 }
 
+int Supervised::pid_of(const client::TaskId& id) {
+    const std::scoped_lock lock(mutex_);
+    const auto at = pids_.find(id.str());
+    return at == pids_.end() ? 0 : at->second;
+}
+
 std::string Supervised::working_directory(const client::TaskId& id) {
-    int pid = 0;
-    {
-        const std::scoped_lock lock(mutex_);
-        const auto at = pids_.find(id.str());
-        pid = at == pids_.end() ? 0 : at->second;
-    }
+    const int pid = pid_of(id);
     std::error_code error;
     return pid <= 0
                ? ""

@@ -74,6 +74,8 @@ public:
     void add_exit_note(ExitNote note);
     /// Whether it has not ended, as far as was told.
     bool is_running(const client::TaskId& id);
+    /// Returns the ID of its first process, or 0 if it does not run.
+    int pid_of(const client::TaskId& id);
     /// Of its first process; "" if it does not run.
     std::string working_directory(const client::TaskId& id);
     Result<model::TaskResourceUsage> usage(const client::TaskId& id);

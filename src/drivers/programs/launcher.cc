@@ -1,6 +1,8 @@
 #include "drivers/programs/launcher.h"
 
 #include "drivers/programs/device_filter.h"
+#include "drivers/programs/item_streams.h"
+#include "drivers/programs/launcher_settings.h"
 #include "drivers/programs/process_family.h"
 #include "io/directory_identity.h"
 
@@ -10,6 +12,7 @@
 #include <linux/capability.h>
 #include <linux/keyctl.h>
 #include <sched.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
@@ -32,10 +35,10 @@ namespace {
 constexpr int kExitNotExecutable = 126;
 constexpr int kExitNotFound = 127;
 
-const char* setting(const char* name) {
-    const char* value = std::getenv(name);
-    return value != nullptr ? value : "";
-}
+/// Scripts choose small numbers and 200 for their own descriptors, and bash takes 255.
+constexpr int kScriptDescriptorMin = 211;
+/// The agent's timer starts a little earlier or later than this process's.
+constexpr std::chrono::milliseconds kTimeLimitTolerance{500};
 
 std::vector<std::uint64_t> parse_numbers(const char* text) {
     std::vector<std::uint64_t> out;
@@ -57,19 +60,6 @@ std::vector<char*> entries_after(std::string_view prefix) {
         }
     }
     return out;
-}
-
-[[noreturn]] void give_up(const char* action, const char* object, const char* reason, int code) {
-    dprintf(
-        STDERR_FILENO, "node %s cannot %s %s: %s\n", setting(kNodeName), action, object, reason
-    );
-    _exit(code);
-}
-
-void require(bool has_succeeded, const char* action, const char* object) {
-    if (!has_succeeded) {
-        give_up(action, object, std::strerror(errno), kExitNotStarted);
-    }
 }
 
 void limit_cgroup() {
@@ -202,30 +192,60 @@ void record_fault(int fault_pipe) {
     }
 }
 
-void report_killed(const std::string& names, bool has_succeeded) {
-    dprintf(
-        STDERR_FILENO,
-        "node %s kills the processes that outlived the command: %s; to let them finish, end it "
-        "with "
-        "`wait`\n",
-        setting(kNodeName),
-        names.c_str()
-    );
-    const int flags = O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC;
-    if (const int fd = has_succeeded ? open(setting(kKilledMark), flags, S_IRUSR) : -1; fd >= 0) {
-        dprintf(fd, "%s", names.c_str());
-        close(fd);
-    }
-}
-
-}  // namespace
-
-void enter(char** command, int fault_pipe) {
+void enter_as_submitter(int fault_pipe) {
     become_submitter();
     // From here on, the submitter's input has only the submitter's rights.
     umask(static_cast<mode_t>(std::strtoul(setting(kUmask), nullptr, 10)));
     enter_directory(fault_pipe);
-    std::vector<char*> variables = entries_after(kUserVariable);
+}
+
+/// Adds a line to the command's error stream. Only a process of the submitter opens its file.
+void tell_submitter(const std::string& text) {
+    const auto print = [&] {
+        dprintf(STDERR_FILENO, "node %s %s\n", setting(kNodeName), text.c_str());
+    };
+    if (!has_setting(kStderr)) {
+        print();
+    } else if (const pid_t writer = fork(); writer == 0) {
+        enter_as_submitter(-1);
+        reopen_error_file();
+        print();
+        _exit(0);
+    } else if (writer > 0) {
+        waitpid(writer, nullptr, 0);
+    }
+}
+
+/// The reader of a file would otherwise not see why it ends.
+void report_limit(const FamilyEnd& end) {
+    if (!has_setting(kStdout) && !has_setting(kStderr)) {
+        return;
+    }
+    const std::chrono::milliseconds limit{std::strtoll(setting(kTimeLimit), nullptr, 10)};
+    if (end.is_out_of_memory) {
+        tell_submitter("killed the command, because it ran out of memory");
+    } else if (limit.count() > 0 && end.stopped_after.count() > 0 &&
+               end.stopped_after + kTimeLimitTolerance >= limit) {
+        tell_submitter("stopped the command, because it reached its time limit");
+    }
+}
+
+/// Returns the path of a new file in memory, which lasts as long as this process.
+std::string memory_file(const char* name, const std::vector<char*>& parts) {
+    const int made = memfd_create(name, MFD_CLOEXEC);
+    int fd = fcntl(made, F_DUPFD, kScriptDescriptorMin);
+    // The limit on open files may be lower than that.
+    fd = fd >= 0 ? fd : dup(made);
+    require(fd >= 0, "create", name);
+    for (const char* part : parts) {
+        const auto size = static_cast<ssize_t>(std::strlen(part));
+        require(write(fd, part, std::strlen(part)) == size, "write", name);
+    }
+    // Unlike /proc/self, this path also works for the script's children.
+    return "/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(fd);
+}
+
+[[noreturn]] void execute(char** command, std::vector<char*> variables) {
     variables.push_back(nullptr);
     limit_process();
     char** const own = environ;
@@ -236,8 +256,43 @@ void enter(char** command, int fault_pipe) {
     give_up("run", command[0], std::strerror(errno), code);
 }
 
+[[noreturn]] void start_command(char** command, int fault_pipe) {
+    enter_as_submitter(fault_pipe);
+    redirect_to_files();
+    std::vector<char*> variables = entries_after(kUserVariable);
+    std::string script;
+    std::string state;
+    if (has_setting(kScript)) {
+        script = memory_file("script", entries_after(std::string(kScript) + "="));
+        state = "NOMAD_STATE_FILE=" + memory_file("state", {});
+        command[0] = script.data();
+        variables.push_back(state.data());
+    }
+    execute(command, std::move(variables));
+}
+
+void report_killed(const std::string& names, bool has_succeeded) {
+    tell_submitter(
+        "kills the processes that outlived the command: " + names +
+        "; to let them finish, end it with `wait`"
+    );
+    const int flags = O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC;
+    if (const int fd = has_succeeded ? open(setting(kKilledMark), flags, S_IRUSR) : -1; fd >= 0) {
+        dprintf(fd, "%s", names.c_str());
+        close(fd);
+    }
+}
+
+}  // namespace
+
+void enter(char** command) {
+    enter_as_submitter(-1);
+    execute(command, entries_after(kUserVariable));
+}
+
 int launch(char** command, long (*count_oom_kills)(const char* path)) {
     limit_cgroup();
+    const Session session;
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     sigset_t all;
     sigfillset(&all);
@@ -247,18 +302,33 @@ int launch(char** command, long (*count_oom_kills)(const char* path)) {
     require(pipe2(fault_pipe.data(), O_CLOEXEC | O_NONBLOCK) == 0, "start", command[0]);
     const pid_t child = fork();
     require(child >= 0, "start", command[0]);
-    // Both processes do this, so that the group exists before either continues.
-    setpgid(child, 0);
-    if (child == 0) {
-        sigprocmask(SIG_UNBLOCK, &all, nullptr);
-        enter(command, fault_pipe[1]);
+    // Both processes do this, so that the group exists before either continues. A group's leader
+    // could not start a session.
+    if (!session.exists()) {
+        setpgid(child, 0);
     }
-    const auto is_out_of_memory = [&] { return count_oom_kills(setting(kOomEvents)) > 0; };
-    const std::chrono::milliseconds grace_period{std::strtoll(setting(kGracePeriod), nullptr, 10)};
-    const FamilyEnd end = supervise_family(child, grace_period, is_out_of_memory);
+    if (child == 0) {
+        session.adopt();
+        sigprocmask(SIG_UNBLOCK, &all, nullptr);
+        start_command(command, fault_pipe[1]);
+    }
+    session.release();
+    std::vector<std::uint64_t> warning = parse_numbers(setting(kWarning));
+    warning.resize(2);
+    const FamilyRules rules{
+        .grace_period = std::chrono::milliseconds(std::strtoll(setting(kGracePeriod), nullptr, 10)),
+        .warning_signal = static_cast<int>(warning[0]),
+        .warning_after = std::chrono::milliseconds(warning[1]),
+        .is_out_of_memory = [&] { return count_oom_kills(setting(kOomEvents)) > 0; },
+        .is_abandoned = [&] { return session.is_abandoned(); }
+    };
+    const FamilyEnd end = supervise_family(child, rules);
     record_fault(fault_pipe[0]);
     if (end.is_out_of_memory) {
         mknod(setting(kOomMark), S_IFREG | S_IRUSR, 0);
+    }
+    report_limit(end);
+    if (end.is_out_of_memory) {
         return W_EXITCODE(0, SIGKILL);
     }
     if (!end.killed.empty()) {

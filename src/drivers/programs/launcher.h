@@ -1,6 +1,7 @@
 #pragma once
 // `nomad-lite-shim launch COMMAND...` sets a task's limits, runs the command as its submitter, and
 // ends with it. `nomad-lite-shim enter COMMAND...` only runs the command, for `alloc exec`.
+// `nomad-lite-shim attach` lends its standard streams to a launcher that waits for a session.
 //
 // Their settings are variables, because any user can read a process's arguments.
 
@@ -38,6 +39,24 @@ inline constexpr const char* kGracePeriod = "NL_GRACE_PERIOD";
 /// killed.
 inline constexpr const char* kKilledMark = "NL_KILLED_MARK";
 inline constexpr const char* kCores = "NL_CORES";
+/// The time limit in milliseconds, or 0. The agent enforces it, and the launcher only names it.
+inline constexpr const char* kTimeLimit = "NL_TIME_LIMIT";
+/// A model::targeted_signal(), and after how many milliseconds to send it.
+inline constexpr const char* kWarning = "NL_WARNING";
+
+/// The files of the command's standard streams, relative to its directory, or "".
+inline constexpr const char* kStdin = "NL_STDIN";
+inline constexpr const char* kStdout = "NL_STDOUT";
+inline constexpr const char* kStderr = "NL_STDERR";
+/// Not empty if that file is not truncated.
+inline constexpr const char* kKeepsStdout = "NL_KEEPS_STDOUT";
+inline constexpr const char* kKeepsStderr = "NL_KEEPS_STDERR";
+/// Not empty if other items may write to the output file too.
+inline constexpr const char* kSharesStdout = "NL_SHARES_STDOUT";
+/// The path of the FIFO through which a session arrives, if the command waits for one.
+inline constexpr const char* kSession = "NL_SESSION";
+/// Repeated, with the parts of a script that takes the place of the command's first word.
+inline constexpr const char* kScript = "NL_SCRIPT";
 
 /// Repeated, as FILE=VALUE. The command does not run unless every write succeeds.
 inline constexpr const char* kCgroupSetting = "NL_SET";
@@ -51,6 +70,6 @@ inline constexpr const char* kOomMark = "NL_OOM_MARK";
 /// Returns the command's wait status, once all of its processes have ended or been killed.
 /// `count_oom_kills` reads the file of kOomEvents.
 int launch(char** command, long (*count_oom_kills)(const char* path));
-[[noreturn]] void enter(char** command, int fault_pipe = -1);
+[[noreturn]] void enter(char** command);
 
 }  // namespace nl::launcher

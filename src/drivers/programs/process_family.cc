@@ -1,13 +1,12 @@
 #include "drivers/programs/process_family.h"
 
-#include <fcntl.h>
+#include "drivers/submitter/item_processes.h"
+
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <csignal>
-#include <cstdio>
-#include <cstdlib>
 #include <optional>
 #include <vector>
 
@@ -29,29 +28,9 @@ constexpr int kKillRoundsMax = 200;
 constexpr timespec kKillRoundTimeout{0, 10'000'000};
 constexpr std::size_t kNamedProcessesMax = 5;
 
-std::string read_small_file(const std::string& path) {
-    std::string text(BUFSIZ, '\0');
-    const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-    const ssize_t size = fd < 0 ? 0 : read(fd, text.data(), text.size());
-    if (fd >= 0) {
-        close(fd);
-    }
-    text.resize(static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
-    return text;
-}
-
 /// Daemons become this process's children, so they are found even without a cgroup.
 std::vector<pid_t> own_children() {
-    std::string list = read_small_file("/proc/thread-self/children");
-    // The last number may be cut short.
-    list.resize(list.rfind(' ') + 1);
-    std::vector<pid_t> out;
-    for (char* next = list.data(); *next != '\0'; ++next) {
-        if (const auto child = static_cast<pid_t>(std::strtol(next, &next, 10)); child > 0) {
-            out.push_back(child);
-        }
-    }
-    return out;
+    return read_process_list("/proc/thread-self/children");
 }
 
 std::string describe_processes(const std::vector<pid_t>& processes) {
@@ -67,15 +46,14 @@ std::string describe_processes(const std::vector<pid_t>& processes) {
 
 class Family {
 public:
-    Family(pid_t command, std::chrono::milliseconds grace_period)
-        : command_(command), grace_period_(grace_period) {
+    Family(pid_t command, const FamilyRules& rules) : command_(command), rules_(rules) {
         sigfillset(&signals_);
     }
 
-    FamilyEnd supervise(const std::function<bool()>& is_out_of_memory) {
+    FamilyEnd supervise() {
         FamilyEnd out;
         for (bool has_children = true; has_children && !out.is_out_of_memory;) {
-            if (status_ && Clock::now() >= deadline_) {
+            if ((status_ || is_abandoned_) && Clock::now() >= deadline_) {
                 out.killed = describe_processes(own_children());
                 break;
             }
@@ -84,15 +62,38 @@ public:
                 &signals_, nullptr, has_orphans ? &kOrphanPollInterval : &kOomPollInterval
             ));
             has_children = reap();
-            out.is_out_of_memory = is_out_of_memory();
+            out.is_out_of_memory = rules_.is_out_of_memory();
+            warn_if_due();
+            stop_if_abandoned();
             stop_orphans();
         }
         kill_all();
         out.status = status_.value_or(0);
+        out.stopped_after = stopped_after_;
         return out;
     }
 
 private:
+    std::chrono::milliseconds elapsed() const {
+        return std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - started_);
+    }
+
+    void warn_if_due() {
+        if (rules_.warning_signal != 0 && !has_warned_ && !status_ &&
+            elapsed() >= rules_.warning_after) {
+            has_warned_ = true;
+            send_targeted_signal(getpid(), rules_.warning_signal);
+        }
+    }
+
+    void stop_if_abandoned() {
+        if (!is_abandoned_ && rules_.is_abandoned()) {
+            is_abandoned_ = true;
+            forward(SIGHUP);
+            forward(SIGTERM);
+        }
+    }
+
     void forward(int number) {
         if (number <= 0 || number == SIGCHLD) {
             return;
@@ -104,7 +105,8 @@ private:
         if (asks_to_stop) {
             stop_signal_ = number;
             stopped_.clear();
-            deadline_ = Clock::now() + grace_period_ - kKillLead;
+            deadline_ = Clock::now() + rules_.grace_period - kKillLead;
+            stopped_after_ = elapsed();
         }
     }
 
@@ -137,7 +139,8 @@ private:
             if (group > 0 && group != command_ && group != getpgrp() &&
                 std::ranges::count(stopped_, group) == 0) {
                 stopped_.push_back(group);
-                kill(-group, stop_signal_);
+                // A process under `nohup` would otherwise be killed without a warning.
+                kill(-group, stop_signal_ == SIGHUP ? SIGTERM : stop_signal_);
             }
         }
     }
@@ -152,7 +155,11 @@ private:
     }
 
     const pid_t command_;
-    const std::chrono::milliseconds grace_period_;
+    const FamilyRules& rules_;
+    const Clock::time_point started_{Clock::now()};
+    std::chrono::milliseconds stopped_after_{};
+    bool has_warned_{false};
+    bool is_abandoned_{false};
     sigset_t signals_{};
     /// Set once the command has ended.
     std::optional<int> status_;
@@ -165,12 +172,8 @@ private:
 
 }  // namespace
 
-FamilyEnd supervise_family(
-    pid_t command,
-    std::chrono::milliseconds grace_period,
-    const std::function<bool()>& is_out_of_memory
-) {
-    return Family(command, grace_period).supervise(is_out_of_memory);
+FamilyEnd supervise_family(pid_t command, const FamilyRules& rules) {
+    return Family(command, rules).supervise();
 }
 
 }  // namespace nl::launcher

@@ -10,21 +10,30 @@
 
 namespace nl::launcher {
 
+struct FamilyRules {
+    std::chrono::milliseconds grace_period{};
+    /// A model::targeted_signal() to send once, `warning_after` the start, or 0.
+    int warning_signal{};
+    std::chrono::milliseconds warning_after{};
+    /// All processes are killed as soon as it holds.
+    std::function<bool()> is_out_of_memory{};
+    /// Once it holds, the processes get SIGHUP and SIGTERM, and then the grace period.
+    std::function<bool()> is_abandoned{};
+};
+
 struct FamilyEnd {
     /// The command's wait status, unless `is_out_of_memory` is set.
     int status{};
     bool is_out_of_memory{};
     /// Names the processes that outlived the command and were killed, such as "gzip (PID 12)".
     std::string killed{};
+    /// The time from the start to the last stop signal, or zero.
+    std::chrono::milliseconds stopped_after{};
 };
 
 /// Passes signals on to the process group of `command`, and returns once no descendant is left.
-/// Those that outlive the command get a few seconds, or after a stop signal the rest of
-/// `grace_period`, before they are killed. All are killed as soon as `is_out_of_memory` holds.
-FamilyEnd supervise_family(
-    pid_t command,
-    std::chrono::milliseconds grace_period,
-    const std::function<bool()>& is_out_of_memory
-);
+/// Those that outlive the command get a few seconds, or after a stop signal the rest of the grace
+/// period, before they are killed.
+FamilyEnd supervise_family(pid_t command, const FamilyRules& rules);
 
 }  // namespace nl::launcher

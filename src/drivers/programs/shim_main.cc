@@ -10,6 +10,7 @@
 // for its memory. OOM_FILE is the control group's memory.events or memory.oom_control. With
 // NL_STOP_ON_OOM in its environment, it kills the container once that file counts a kill.
 
+#include "drivers/programs/item_streams.h"
 #include "drivers/programs/launcher.h"
 #include "drivers/programs/log_writer.h"
 #include "drivers/programs/stop_recorder.h"
@@ -194,6 +195,9 @@ int main(int argc, char** argv) {
     }
     if (argc > 2 && std::strcmp(argv[1], "enter") == 0) {
         nl::launcher::enter(argv + 2);
+    }
+    if (argc == 2 && std::strcmp(argv[1], "attach") == 0) {
+        return nl::launcher::attach_session();
     }
     if (argc != 6 && argc != 7) {
         return 2;

@@ -8,12 +8,15 @@
 #include "drivers/oci/shim.h"
 #include "drivers/processes/command.h"
 #include "drivers/programs/launcher.h"
+#include "drivers/submitter/item_processes.h"
 #include "drivers/submitter/item_weights.h"
 #include "drivers/submitter/task_limits.h"
 #include "drivers/submitter/team.h"
+#include "drivers/submitter/user_task_config.h"
 #include "drivers/workers.h"
 #include "io/directory_identity.h"
 #include "io/files.h"
+#include "model/runs/signal_target.h"
 #include "model/runs/submitter.h"
 #include "model/runs/submitter_notes.h"
 
@@ -28,33 +31,6 @@ namespace {
 /// Leaves room in the supervisor's frame for the cgroups' settings.
 constexpr std::size_t kLaunchBytesMax = supervisor::kMaxFrameBytes - (64U << 10);
 constexpr std::size_t kAccountLookupThreads = 4;
-
-struct UserTaskConfig {
-    /// The command is `shell` followed by `args`. Only `args` has had its placeholders replaced.
-    std::vector<std::string> shell;
-    std::vector<std::string> args;
-    std::string uid;
-    std::string directory;
-    /// The ID of the submitter's node, and launcher::kDirectoryIdentity.
-    std::string origin;
-    std::string directory_identity;
-    std::string umask;
-    std::string rlimits;
-    /// The node adds it.
-    std::string environment;
-    NL_FIELDS(
-        UserTaskConfig,
-        (1, shell),
-        (2, args),
-        (3, uid),
-        (4, directory),
-        (5, origin),
-        (6, directory_identity),
-        (7, umask),
-        (8, rlimits),
-        (9, environment)
-    )
-};
 
 /// Lists an automounter's directory instead of the mounts that come and go below it.
 std::string network_mount_points() {
@@ -79,24 +55,6 @@ std::string network_mount_points() {
     return fmt::format("{}", fmt::join(points, ","));
 }
 
-Result<void> add_submitter_variables(
-    const std::string& encoded, const StringMap& of_task, supervisor::SpawnSpec& spec
-) {
-    NL_TRY(const Bytes entries, base64_decode(encoded));
-    for (const std::string_view entry : strings::split(entries, {"\0", 1})) {
-        const std::string name(entry.substr(0, entry.find('=')));
-        if (name == model::kSubmitterGroupVariable) {
-            add_launcher_setting(spec, launcher::kCurrentGroup, entry.substr(entry.find('=') + 1));
-        } else if (!entry.empty() && !of_task.contains(name) && name != kCudaVariable) {
-            spec.env.push_back(fmt::format("{}{}", launcher::kUserVariable, entry));
-        }
-    }
-    for (const auto& [name, value] : of_task) {
-        spec.env.push_back(fmt::format("{}{}={}", launcher::kUserVariable, name, value));
-    }
-    return {};
-}
-
 class UserDriver final : public SupervisedDriver {
 public:
     UserDriver(DriverSetup& setup, std::string group, bool allows_agent_user)
@@ -115,6 +73,7 @@ public:
             if (result.exit_code == launcher::kExitNotStarted) {
                 result.node_fault = io::read_file(fault_mark(id)).value_or("");
             }
+            result.stdout_bytes = stdout_bytes_of_attempt(id);
             const auto killed = io::read_file(killed_mark(id));
             if (killed && io::remove_file(killed_mark(id))) {
                 const std::string text =
@@ -159,6 +118,13 @@ public:
     }
 
     void signal(const client::TaskId& id, int number, Ticket ticket) override {
+        if (model::number_of_signal(number) != number) {
+            if (const int pid = tasks().pid_of(id); pid > 0 && tasks().is_running(id)) {
+                launcher::send_targeted_signal(pid, number);
+            }
+            tell({ticket, id, client::CallDone{}});
+            return;
+        }
         // SIGSTOP would stop the launcher, which could not pass it on.
         SupervisedDriver::signal(id, number == SIGSTOP ? SIGTSTP : number, ticket);
     }
@@ -173,20 +139,41 @@ public:
         item_limits_.join(id, spec);
         NL_TRY_VOID(check_user(spec));
         NL_TRY_VOID(set_command("enter", request.command, spec));
+        if (request.command[0] == model::kAttachCommand &&
+            !env_value(spec, launcher::kSession).empty()) {
+            spec.argv = {spec.argv[0], "attach"};
+        }
         return tasks().exec(id, std::move(spec), request, std::move(handlers));
     }
 
 private:
-    std::string oom_mark(const client::TaskId& id) const {
-        return fmt::format("{}/{}/.out-of-memory.{}", alloc_dir_, id.alloc, id.attempt);
+    /// Returns the path of a file about this attempt, where the submitter cannot reach it.
+    std::string mark(const client::TaskId& id, std::string_view name) const {
+        return fmt::format("{}/{}/.{}.{}", alloc_dir_, id.alloc, name, id.attempt);
+    }
+    std::string oom_mark(const client::TaskId& id) const { return mark(id, "out-of-memory"); }
+    std::string killed_mark(const client::TaskId& id) const { return mark(id, "killed"); }
+    std::string fault_mark(const client::TaskId& id) const { return mark(id, "node-fault"); }
+
+    /// Returns the size of all attempts' standard output, unless rotation has deleted its start.
+    std::optional<std::int64_t> logged_stdout_bytes(const client::TaskId& id) const {
+        std::optional<std::int64_t> total;
+        struct stat file{};
+        for (int number = 0;; ++number) {
+            const std::string path =
+                fmt::format("{}/{}/alloc/logs/{}.stdout.{}", alloc_dir_, id.alloc, id.task, number);
+            if (::lstat(path.c_str(), &file) != 0) {
+                return total;
+            }
+            total = total.value_or(0) + file.st_size;
+        }
     }
 
-    std::string killed_mark(const client::TaskId& id) const {
-        return fmt::format("{}/{}/.killed.{}", alloc_dir_, id.alloc, id.attempt);
-    }
-
-    std::string fault_mark(const client::TaskId& id) const {
-        return fmt::format("{}/{}/.node-fault.{}", alloc_dir_, id.alloc, id.attempt);
+    /// After a reboot, an attempt continues the log of the one that was interrupted.
+    std::optional<std::int64_t> stdout_bytes_of_attempt(const client::TaskId& id) {
+        const auto start = io::read_file(mark(id, "stdout-start"));
+        const auto total = logged_stdout_bytes(id);
+        return total && start ? *total - std::strtoll(start->c_str(), nullptr, 10) : total;
     }
 
     void launch(const client::TaskSpec& task, Ticket ticket) {
@@ -237,6 +224,14 @@ private:
         add_launcher_setting(spec, launcher::kFaultMark, fault_mark(task.id));
         add_launcher_setting(spec, launcher::kDirectoryIdentity, config.directory_identity);
         add_launcher_setting(spec, launcher::kIsOrigin, config.origin == task.node_id ? "1" : "");
+        add_launcher_setting(
+            spec, launcher::kSession, config.has_session ? mark(task.id, "session") : ""
+        );
+        NL_TRY_VOID(add_item_options(config, spec));
+        if (const std::int64_t start = logged_stdout_bytes(task.id).value_or(0); start > 0) {
+            NL_TRY_VOID(io::write_file_atomic(mark(task.id, "stdout-start"), std::to_string(start))
+            );
+        }
         const SubmitterLimits& limits = task.item_weight > 0 ? item_limits_ : dedicated_limits_;
         limits.apply(task, spec);
         weights_.apply(task, spec);

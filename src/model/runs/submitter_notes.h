@@ -12,4 +12,16 @@ inline constexpr std::string_view kKilledLeftoversMessage = "Killed what outlive
 /// releases would reject an unknown option of the driver, but they ignore a variable.
 inline constexpr std::string_view kSubmitterGroupVariable = "NOMAD_SUBMITTER_GID";
 
+/// The captured environment has the copy of a submitted script under this name.
+inline constexpr std::string_view kSubmittedScriptVariable = "NOMAD_SUBMITTED_SCRIPT";
+
+/// The detail of an item's Terminated event that has the size of that attempt's standard output.
+inline constexpr const char* kStdoutBytesDetail = "stdout_bytes";
+
+/// The name that a process gives itself to get the signals for an item's steps.
+inline constexpr const char* kStepProcessName = "srun";
+
+/// Executing this in an item that waits for a session gives the item that session's streams.
+inline constexpr const char* kAttachCommand = "nomad-lite-attach";
+
 }  // namespace nl::model

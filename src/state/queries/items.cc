@@ -6,6 +6,7 @@
 #include "model/allocation/task_event_words.h"
 #include "model/runs/node_faults.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitter_notes.h"
 #include "state/queries/attempts.h"
 #include "state/queries/instances.h"
 #include "state/tables.h"
@@ -13,6 +14,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 #include <map>
 #include <optional>
 #include <ranges>
@@ -252,6 +254,25 @@ model::DesiredTransition retry_transition(const AllocView& alloc) {
     return out;
 }
 
+namespace {
+
+std::optional<std::int64_t> reported_stdout_bytes(const model::TaskState& task) {
+    for (const model::TaskEvent& event : task.events | std::views::reverse) {
+        if (event.type != "Terminated") {
+            continue;
+        }
+        const auto found = event.details.find(model::kStdoutBytesDetail);
+        const std::string_view text =
+            found == event.details.end() ? "" : std::string_view(found->second);
+        std::int64_t bytes = 0;
+        const bool is_number = std::from_chars(text.begin(), text.end(), bytes).ec == std::errc();
+        return is_number ? std::optional(bytes) : std::nullopt;
+    }
+    return std::nullopt;
+}
+
+}  // namespace
+
 ItemRecord record_of_attempt(const AllocView& alloc, WallTime now) {
     NL_ASSERT(alloc.client_terminal());
     const Map<model::TaskState> tasks = alloc.task_states();
@@ -272,6 +293,7 @@ ItemRecord record_of_attempt(const AllocView& alloc, WallTime now) {
         out.cpu_time.ns +=
             std::clamp<std::int64_t>(task.cpu_time.ns, 0, INT64_MAX / 2 - out.cpu_time.ns);
         out.peak_memory_bytes = std::max(out.peak_memory_bytes, task.peak_memory_bytes);
+        out.stdout_bytes = reported_stdout_bytes(task);
     }
     // The node's clock must not decide when the record expires.
     if (out.ended.unix_ns < alloc.create_time() || out.ended > now) {

@@ -1,0 +1,29 @@
+#pragma once
+// Text with placeholders that a node replaces for each item, as in the name of an output file.
+//
+// Besides model::kPlaceholders, there are {job}, {item}, {node} and {restarts}. A width pads the
+// value with zeros, as in {job:9}, or {:3} for the input. {{ stands for one brace.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace nl::model {
+
+struct ItemFacts {
+    std::string_view input{};
+    std::string_view node{};
+    std::uint64_t job_number{};
+    std::uint64_t item_number{};
+    /// {restarts} is empty if this is 0.
+    std::uint64_t restarts{};
+};
+
+/// Returns a template that expands to `text`.
+std::string literal_template(std::string_view text);
+/// Returns a template in which only model::kPlaceholders have a meaning.
+std::string input_template(std::string_view text);
+/// Any text is valid. What is not a placeholder stays as it is.
+std::string expand_template(std::string_view text, const ItemFacts& facts);
+
+}  // namespace nl::model
