@@ -20,12 +20,13 @@ LogRelay::LogRelay(
     const ApiSettings& where,
     const std::string& alloc,
     const std::string& task,
-    LogSink out
+    LogSink out,
+    LogSink err
 )
     : context_(context),
       streams_{
           {{LogCursor({alloc, task, "stdout"}), std::move(out)},
-           {LogCursor({alloc, task, "stderr"}), context.env().err}}
+           {LogCursor({alloc, task, "stderr"}), err ? std::move(err) : context.env().err}}
       } {
     for (Stream& stream : streams_) {
         auto api = context.open_api();

@@ -17,13 +17,15 @@ namespace nl::cli {
 class LogRelay {
 public:
     /// Starts a thread with its own connection for each stream, in the region and namespace of
-    /// `where`. `out` receives the standard output.
+    /// `where`. `out` receives the standard output, and `err` the standard error unless it is
+    /// empty.
     LogRelay(
         const Context& context,
         const ApiSettings& where,
         const std::string& alloc,
         const std::string& task,
-        LogSink out
+        LogSink out,
+        LogSink err = {}
     );
     /// Abandons the output that has not been copied.
     ~LogRelay();

@@ -19,7 +19,8 @@ bool is_on(const std::optional<std::string>& value) {
 
 bool submits_here(const Context& context) {
     const auto is_here = [](const FlagSpec& flag) { return flag.name == "here"; };
-    return std::ranges::any_of(context.command().flags, is_here) && context.on("here");
+    return context.command().path == "job shell" ||
+           (std::ranges::any_of(context.command().flags, is_here) && context.on("here"));
 }
 
 Connection connection_of(const Context& context, const std::string& address) {

@@ -5,6 +5,7 @@
 #include "cli/requests/lookup.h"
 #include "cli/requests/wait.h"
 #include "cli/runs/item_order.h"
+#include "cli/runs/raw_logs.h"
 #include "cli/runs/since.h"
 
 #include <algorithm>
@@ -400,7 +401,7 @@ Result<Query> job_logs_query(const Context& context) {
 }
 
 Result<int> run_job_logs(Context& context, Api& api) {
-    if (context.on("access")) {
+    if (context.on("access") && !context.on("raw")) {
         return print_access_log(context, api);
     }
     NL_TRY(Query query, job_logs_query(context));
@@ -411,6 +412,9 @@ Result<int> run_job_logs(Context& context, Api& api) {
     NL_TRY(const auto other, context.open_api());
     other->use_namespace(api.settings().namespace_);
     NL_TRY_VOID(choose_run(context, api, *found));
+    if (context.on("raw")) {
+        return print_raw_logs(context, api, found->id);
+    }
     StepNames names(*other, found->id, context.on("failed"));
     ItemOrder order;
     if (Doc(found->stub)["Type"].text() == "batch" && !context.on("f")) {
@@ -461,6 +465,13 @@ void add_job_logs_commands(Registry& registry) {
         .example("job logs -f -n 20 web")
         .example("job logs -since 12h -stderr web")
         .example("job logs -failed etl load")
+        .example("job logs -raw fit-3fa9c2d1 > all.csv")
+        .bool_flag(
+            "raw",
+            "Print only the bytes of each item's standard output, from its latest attempt and in "
+            "the order of the inputs. It fails if any are missing. With -f, it waits for them, and "
+            "also shows their standard error."
+        )
         .bool_flag("access", "Show the load balancer's access log instead.")
         .text_flag(
             "since",

@@ -1,6 +1,9 @@
 #include "cli/submit/here_job.h"
 
 #include "base/strings.h"
+#include "cli/submit/here_placement.h"
+#include "cli/submit/submitter_environment.h"
+#include "client/lifecycle/signals.h"
 #include "io/directory_identity.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
@@ -24,8 +27,16 @@ bool mentions_input(const std::string& word) {
     });
 }
 
-Value::Map here_command(const Context& context, bool is_array) {
-    std::vector<std::string> words = context.arguments();
+Value::Map here_command(const Context& context, const HereOptions& options) {
+    std::vector<std::string> words = options.command;
+    if (!options.script.empty()) {
+        // The node replaces this word with the path of the copy.
+        words.insert(words.begin(), "script");
+    }
+    if (options.is_literal || !options.script.empty()) {
+        return {{"shell", Value::List(words.begin(), words.end())}};
+    }
+    const bool is_array = !options.inputs.empty();
     const bool appends_input = is_array && std::ranges::none_of(words, mentions_input);
     if (words.size() == 1) {
         // Other shells drop exported functions.
@@ -91,68 +102,144 @@ std::string top_of_file_system(const std::string& directory) {
     return top.string();
 }
 
-Value here_task(const Context& context, const SubmittedFiles& files, const std::string& origin) {
+/// Options that are not used are left out, because nodes of earlier releases would reject them.
+void add_optional_config(const HereOptions& options, Value::Map& config) {
+    for (const auto& [key, text] :
+         {std::pair("stdin_file", options.files.in),
+          std::pair("stdout_file", options.files.out),
+          std::pair("stderr_file", options.files.err),
+          std::pair("file_mode", options.files.mode),
+          std::pair("warning_signal", options.warning.signal)}) {
+        if (!text.empty()) {
+            config[key] = text;
+        }
+    }
+    if (!options.warning.signal.empty()) {
+        config["warning_ms"] = options.warning.before.ms();
+    }
+    if (!options.item_variables.empty()) {
+        Value::Map variables;
+        for (const auto& [name, text] : options.item_variables) {
+            variables[name] = text;
+        }
+        config["variables"] = std::move(variables);
+    }
+    if (options.has_session) {
+        config["has_session"] = true;
+    }
+    if (!options.script.empty()) {
+        config["has_script"] = true;
+    }
+}
+
+/// An interactive shell ignores SIGTERM.
+bool is_interactive_shell(const HereOptions& options) {
+    constexpr std::array<std::string_view, 8> kShells{
+        "sh", "bash", "dash", "zsh", "ksh", "fish", "csh", "tcsh"
+    };
+    const auto is_plain_flag = [](const std::string& word) {
+        return word.starts_with("--") || (word.starts_with('-') && !word.contains('c'));
+    };
+    return options.has_session && options.script.empty() &&
+           std::ranges::count(kShells, strings::split(options.command[0], "/").back()) > 0 &&
+           std::all_of(options.command.begin() + 1, options.command.end(), is_plain_flag);
+}
+
+Value here_task(const Context& context, const HereOptions& options, const std::string& origin) {
     const mode_t mask = ::umask(S_IRWXG | S_IRWXO);
     ::umask(mask);
-    const auto identity = io::DirectoryIdentity::of(files.directory.c_str());
-    Value::Map config = here_command(context, !files.inputs.empty());
+    const auto identity = io::DirectoryIdentity::of(options.directory.c_str());
+    Value::Map config = here_command(context, options);
+    add_optional_config(options, config);
     config["uid"] = std::to_string(::geteuid());
-    config["directory"] = files.directory;
+    config["directory"] = options.directory;
     config["origin"] = origin;
     config["directory_identity"] = fmt::format(
         "{} {} on {}",
         identity.inode,
         identity.disk,
-        io::FileSystemIdentity::at(top_of_file_system(files.directory)).str()
+        io::FileSystemIdentity::at(top_of_file_system(options.directory)).str()
     );
     config["umask"] = std::to_string(mask);
     config["rlimits"] = own_resource_limits();
     return Value::Map{
         {"Name", "run"},
         {"Driver", model::kUserDriver},
-        {"KillSignal", "SIGTERM"},
+        {"KillSignal", is_interactive_shell(options) ? "SIGHUP" : "SIGTERM"},
         {"KillTimeout", kItemGracePeriod.ns},
         {"Config", std::move(config)}
     };
 }
 
-}  // namespace
-
-Value here_job(
-    const Context& context,
-    const std::string& id,
-    const SubmittedFiles& files,
-    const HerePlacement& placement
-) {
+Value here_job(const Context& context, const HereOptions& options, const HerePlacement& placement) {
     Value::Map group{
         {"Name", "run"},
         {"RestartPolicy", Value::Map{{"Attempts", 0}, {"Mode", "fail"}}},
         {"ReschedulePolicy", Value::Map{{"Attempts", 0}}},
         // An item on an unreachable node may still be writing to the directory.
         {"Disconnect", Value::Map{{"Replace", false}}},
-        {"Tasks", Value::List{here_task(context, files, placement.origin)}},
+        {"Tasks", Value::List{here_task(context, options, placement.origin)}},
     };
-    if (!files.inputs.empty()) {
-        group["Each"] = Value::List(files.inputs.begin(), files.inputs.end());
+    if (!options.inputs.empty()) {
+        group["Each"] = Value::List(options.inputs.begin(), options.inputs.end());
     }
     Value job = Value::Map{
-        {"ID", id},
+        {"ID",
+         new_submission_id(options.script.empty() ? options.command : std::vector<std::string>())},
         {"Type", "batch"},
         {"NodePool", placement.node_pool},
-        {"Constraints", Value::List{placement.constraint}},
+        {"Constraints", placement.constraints},
         {"Meta",
          Value::Map{
              {model::kSubmittedMeta,
-              context.on("wait") ? model::kSubmittedToWait : model::kSubmittedDetached}
+              options.waits ? model::kSubmittedToWait : model::kSubmittedDetached}
          }},
         {"TaskGroups", Value::List{Value(std::move(group))}},
     };
     // A command that is waited for has shown its output, and its environment need not stay.
-    if (!files.inputs.empty() || !context.on("wait")) {
+    if (!options.inputs.empty() || !options.waits) {
         job.as_map()->emplace("Retain", Value::Map{{"Age", kSubmissionRetention.ns}});
     }
     change_item_limits(job, placement.limits);
     return job;
+}
+
+Result<void> check_here_options(const HereOptions& options) {
+    if (options.command.empty() && options.script.empty()) {
+        return failure("the job has no command");
+    }
+    if (options.script.contains('\0')) {
+        return failure(
+            "the script contains a zero byte, so it is not text: submit a script that runs it"
+        );
+    }
+    if (!std::ranges::all_of(options.command, strings::is_utf8)) {
+        return failure("the command is not valid UTF-8");
+    }
+    if (!options.warning.signal.empty()) {
+        NL_TRY_VOID(client::parse_targeted_signal(options.warning.signal));
+    }
+    return {};
+}
+
+}  // namespace
+
+Result<HereRequest> prepare_here_job(const Context& context, Api& api, const HereOptions& options) {
+    NL_TRY_VOID(check_here_options(options));
+    NL_TRY(const HerePlacement placement, place_here(context, api, options));
+    return HereRequest{
+        .job = here_job(context, options, placement),
+        .request =
+            {{"Environment",
+              encoded_environment(options.environment, options.directory, options.script)},
+             {"EnforceIndex", true},
+             {"JobModifyIndex", 0}}
+    };
+}
+
+Result<Value> register_here_job(Api& api, HereRequest request) {
+    request.request["Job"] = std::move(request.job);
+    return api.put({"jobs"}, {}, std::move(request.request));
 }
 
 bool runs_as_submitter(Doc job) {

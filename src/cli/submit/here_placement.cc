@@ -63,16 +63,17 @@ Result<void> check_runs_as_submitter(Doc node, bool is_member) {
 }
 
 /// Other machines have the system's programs too, but not a virtualenv on this machine's disk.
-bool needs_local_program(const Context& context) {
+bool needs_local_program(const HereOptions& options) {
     const auto is_local = [](const std::string& path) {
         return !path.empty() && !path.starts_with("/usr/") && !path.starts_with("/bin/") &&
                !io::is_on_network(path.c_str());
     };
     const auto variable = [&](const char* name) {
-        return context.env().variable(name).value_or("");
+        const auto found = options.environment.find(name);
+        return found == options.environment.end() ? std::string() : found->second;
     };
-    std::string program = context.argument(0);
-    if (context.arguments().size() == 1) {
+    std::string program = options.script.empty() ? options.command[0] : "/bin/sh";
+    if (options.command.size() == 1 && !options.is_literal) {
         program = std::string(strings::split(strings::trim(program), " ").front());
     }
     const std::string path = variable("PATH");
@@ -97,9 +98,11 @@ std::string share_with(Doc node, const std::string& directory) {
     return "";
 }
 
-Result<std::vector<Doc>> nodes_of_flag(const Context& context, const Value::List& nodes) {
+Result<std::vector<Doc>> named_nodes(
+    const std::vector<std::string>& names, const Value::List& nodes
+) {
     std::vector<Doc> out;
-    for (const std::string& name : context.flags().list("node")) {
+    for (const std::string& name : names) {
         const auto found = std::ranges::find_if(nodes, [&](Doc node) {
             return node["ID"].text() == name ||
                    (node["Name"].text() == name && node["Ready"].flag());
@@ -131,6 +134,36 @@ ItemLimits with_default_limits(
     return limits;
 }
 
+/// Removes the nodes that the options rule out. Returns true if the options name any.
+Result<bool> narrow_nodes(
+    const Context& context, const HereOptions& options, std::vector<Doc>& nodes
+) {
+    const std::string first = nodes.front()["Name"].text();
+    std::erase_if(nodes, [&](Doc node) {
+        return std::ranges::count(options.excluded_nodes, node["Name"].text()) > 0 ||
+               (!options.node_pool.empty() && node["NodePool"].text() != options.node_pool);
+    });
+    if (nodes.empty()) {
+        return failure(
+            "the nodes that can use this directory and environment, such as {}, are excluded or "
+            "in another pool: name a node that shares the directory",
+            first
+        );
+    }
+    if (options.needs_new_nodes()) {
+        std::erase_if(nodes, [](Doc node) { return !node["SharesCores"].flag(); });
+    }
+    if (nodes.empty()) {
+        return failure(
+            "output files, shells and Slurm's commands need this release on node {} and the "
+            "servers, and then `{} cluster upgrade -finalize`",
+            first,
+            context.program()
+        );
+    }
+    return !options.excluded_nodes.empty() || !options.node_pool.empty();
+}
+
 Value any_of_constraint(const std::string& attribute, const std::vector<std::string>& values) {
     return Value::Map{
         {"LTarget", "${" + attribute + "}"},
@@ -141,9 +174,9 @@ Value any_of_constraint(const std::string& attribute, const std::vector<std::str
 
 }  // namespace
 
-Result<HerePlacement> place_here(
-    const Context& context, Api& api, const std::string& directory, const ItemLimits& given
-) {
+Result<HerePlacement> place_here(const Context& context, Api& api, const HereOptions& options) {
+    const std::string& directory = options.directory;
+    const ItemLimits& given = options.limits;
     NL_TRY_OR(const Value response, api.find({"submitter"}), "Error submitting job");
     if (response.is_null()) {
         return failure("the servers are too old for -here: upgrade them");
@@ -151,11 +184,11 @@ Result<HerePlacement> place_here(
     const bool is_member = !Doc(response)["Namespace"].text().empty();
     const Value::List& all = Doc(response)["Nodes"].list();
     NL_TRY(const Doc own, node_of_this_machine(all, is_member));
-    NL_TRY(std::vector<Doc> nodes, nodes_of_flag(context, all));
+    NL_TRY(std::vector<Doc> nodes, named_nodes(options.nodes, all));
     const std::string share = share_with(own, directory);
     const bool runs_anywhere = nodes.empty() && !share.empty() &&
                                io::is_on_network(directory.c_str()) &&
-                               !needs_local_program(context);
+                               !needs_local_program(options);
     if (runs_anywhere) {
         for (const Doc node : all) {
             if (check_runs_as_submitter(node, is_member) && share_with(node, directory) == share) {
@@ -166,13 +199,15 @@ Result<HerePlacement> place_here(
     if (nodes.empty()) {
         nodes.push_back(own);
     }
+    NL_TRY(const bool is_narrowed, narrow_nodes(context, options, nodes));
     HerePlacement out{.origin = own["ID"].text(), .node_pool = nodes.front()["NodePool"].text()};
     std::vector<std::string> ids;
     for (const Doc node : nodes) {
         NL_TRY_VOID(check_runs_as_submitter(node, is_member));
         ids.push_back(node["ID"].text());
         out.node_pool = node["NodePool"].text() == out.node_pool ? out.node_pool : "all";
-        if (const std::string limits = node["Unenforced"].text(); !limits.empty()) {
+        if (const std::string limits = node["Unenforced"].text();
+            !limits.empty() && !options.is_quiet) {
             context.ui().warn(fmt::format(
                 "Node {} lacks root or cgroups to enforce these limits: {}.",
                 node["Name"].text(),
@@ -180,12 +215,19 @@ Result<HerePlacement> place_here(
             ));
         }
     }
-    if (!is_member) {
+    if (!is_member && !options.is_quiet) {
         context.ui().warn("Without access control, local users can read this job's environment.");
     }
-    out.constraint =
-        runs_anywhere ? any_of_constraint(std::string("attr.") + model::kSharesAttribute, {share})
-                      : any_of_constraint("node.unique.id", ids);
+    out.constraints.push_back(
+        runs_anywhere && !is_narrowed
+            ? any_of_constraint(std::string("attr.") + model::kSharesAttribute, {share})
+            : any_of_constraint("node.unique.id", ids)
+    );
+    if (runs_anywhere && options.needs_new_nodes()) {
+        out.constraints.push_back(
+            any_of_constraint(std::string("attr.") + model::kItemCoresAttribute, {"true"})
+        );
+    }
     if (given.millicores &&
         std::ranges::none_of(nodes, [](Doc node) { return node["SharesCores"].flag(); })) {
         return failure(

@@ -1,7 +1,7 @@
 #pragma once
 // Decides on which nodes a job of `job submit -here` may run, and what an item gets by default.
 
-#include "cli/submit/submission.h"
+#include "cli/submit/here_options.h"
 
 #include <string>
 
@@ -11,14 +11,13 @@ struct HerePlacement {
     /// The ID of this machine's node.
     std::string origin{};
     std::string node_pool{};
-    Value constraint{};
+    /// The first one selects the nodes.
+    Value::List constraints{};
     ItemLimits limits{};
 };
 
 /// Fails if the job cannot run as this user. It warns of what the nodes do not enforce or protect.
-Result<HerePlacement> place_here(
-    const Context& context, Api& api, const std::string& directory, const ItemLimits& given
-);
+Result<HerePlacement> place_here(const Context& context, Api& api, const HereOptions& options);
 
 /// Warns if the command's -max-parallel exceeds what the nodes of the job can run at once.
 void warn_of_unreachable_parallelism(const Context& context, Api& api, Doc job);

@@ -109,6 +109,12 @@ Result<void> ItemWatcher::explain_wait(Doc items) {
         unable_since_.reset();
         return {};
     }
+    if (const std::string reason = items["Reason"].text(); !reason.empty()) {
+        if (std::exchange(reported_, reason) != reason) {
+            report_(fmt::format("{} has not started: {}.", job_, reason));
+        }
+        return {};
+    }
     if (!next_queue_check_ || now < *next_queue_check_) {
         next_queue_check_ = next_queue_check_.value_or(now + kQueueCheckInterval);
         return {};
@@ -141,7 +147,8 @@ Result<void> ItemWatcher::check_placement() {
         NL_TRY(
             const Value items, api_.find_if_allowed({"job", job_, "items"}, {{"summary", "true"}})
         );
-        if (items.is_null() || Doc(items)["Running"].integer() > 0 || have_items_ended(items)) {
+        if (items.is_null() || Doc(items)["Running"].integer() > 0 || have_items_ended(items) ||
+            !Doc(items)["Reason"].text().empty()) {
             return {};
         }
         NL_TRY(const Value entry, queue_entry());

@@ -8,13 +8,15 @@
 #include "cli/deploy/job_images.h"
 #include "cli/submit/here_job.h"
 #include "cli/submit/here_limits.h"
+#include "cli/submit/here_placement.h"
+#include "cli/submit/item_session.h"
+#include "cli/submit/output_files.h"
 #include "cli/submit/stop_on_interrupt.h"
 #include "cli/submit/submission.h"
 #include "cli/submit/submitted_files.h"
 #include "cli/submit/submitted_job.h"
 #include "cli/submit/submitter_environment.h"
 #include "drivers/files/file_times.h"
-#include "io/entropy.h"
 #include "model/runs/explicit_limit.h"
 #include "model/runs/submitted.h"
 
@@ -25,7 +27,6 @@
 namespace nl::cli {
 namespace {
 
-constexpr std::size_t kSubmissionSuffixBytes = 4;
 /// The repository of all uploads. Jobs refer to them by digest.
 constexpr const char* kSubmissionImageName = "submitted";
 
@@ -69,7 +70,8 @@ std::string submitted_command_problem(const Context& context) {
 
 std::string here_flags_problem(const Context& context) {
     if (!context.on("here")) {
-        const std::string flag = first_given_flag(context, {"each-line", "node"});
+        const std::string flag =
+            first_given_flag(context, {"each-line", "node", "stdout", "stderr"});
         return flag.empty() ? "" : fmt::format("Flag -{} requires -here", flag);
     }
     if (context.flags().given("each") && context.flags().given("each-line")) {
@@ -98,6 +100,12 @@ std::string submit_usage_problem(const Context& context) {
         if (context.on("print") && context.on("wait")) {
             return "Flag -print submits nothing, so it cannot be combined with -wait";
         }
+        if (const std::string flag = first_given_flag(context, {"after", "after-any"});
+            context.on("print") && !flag.empty()) {
+            return fmt::format(
+                "Flag -print submits nothing, so it cannot be combined with -{}", flag
+            );
+        }
         if (context.flags().given("max-parallel") &&
             first_given_flag(context, {"each", "each-line"}).empty()) {
             return "Flag -max-parallel requires -each";
@@ -106,11 +114,31 @@ std::string submit_usage_problem(const Context& context) {
     }
     std::string other = first_given_flag(
         context,
-        {"each", "each-line", "node", "upload", "collect", "image", "driver", "print", "env"}
+        {"each",
+         "each-line",
+         "node",
+         "upload",
+         "collect",
+         "image",
+         "driver",
+         "print",
+         "env",
+         "stdout",
+         "stderr"}
     );
     if (other.empty() && mode == "attach") {
         other = first_given_flag(
-            context, {"resume", "cpus", "memory", "time", "gpus", "disk", "retries", "max-parallel"}
+            context,
+            {"resume",
+             "cpus",
+             "memory",
+             "time",
+             "gpus",
+             "disk",
+             "retries",
+             "max-parallel",
+             "after",
+             "after-any"}
         );
     }
     if (!other.empty()) {
@@ -272,10 +300,27 @@ Result<void> upload_submitted_files(
     return {};
 }
 
+/// If -after or -after-any is given, it replaces the dependencies of a job that is resumed.
+void add_predecessors(const Context& context, Value& job) {
+    Value::List after;
+    for (const auto& [flag, until] :
+         {std::pair("after", "succeeded"), std::pair("after-any", "completed")}) {
+        for (const std::string& id : context.flags().list(flag)) {
+            after.emplace_back(Value::Map{
+                {"Name", std::string(model::kSubmissionDependency) + id}, {"Until", until}
+            });
+        }
+    }
+    if (!after.empty()) {
+        job.as_map()->insert_or_assign("After", std::move(after));
+    }
+}
+
 Result<int> register_submitted_job(
     const Context& context, Api& api, const SubmittedJob& submitted, Value::Map request
 ) {
     request["Job"] = submitted.job;
+    add_predecessors(context, request["Job"]);
     if (runs_as_submitter(submitted.job)) {
         warn_of_unreachable_parallelism(context, api, submitted.job);
     }
@@ -295,6 +340,31 @@ Result<int> register_submitted_job(
                               : leave_submitted_job(context, api, submitted);
 }
 
+Result<int> submit_here(
+    const Context& context,
+    Api& api,
+    const SubmittedFiles& files,
+    const StringMap& added,
+    const ItemLimits& limits
+) {
+    HereOptions options{
+        .command = context.arguments(),
+        .inputs = files.inputs,
+        .directory = files.directory,
+        .environment = added,
+        .limits = limits,
+        .nodes = context.flags().list("node"),
+        .waits = context.on("wait")
+    };
+    options.environment.merge(current_environment(context));
+    NL_TRY(options.files, read_output_flags(context, files));
+    NL_TRY(HereRequest here, prepare_here_job(context, api, options));
+    warn_of_ignored_environment(context, added);
+    return register_submitted_job(
+        context, api, {.job = std::move(here.job), .directory = "."}, std::move(here.request)
+    );
+}
+
 Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
     const Result<StringMap> environment = read_env_flags(context);
     if (!environment) {
@@ -302,26 +372,16 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
     }
     NL_TRY(const SubmittedFiles files, select_submitted_files(context));
     NL_TRY(Api* const api, context.api());
-    const std::string id =
-        submission_id(context.arguments(), hex_encode(io::random_bytes(kSubmissionSuffixBytes)));
+    warn_of_slurm_directives(context);
     if (context.on("here")) {
-        NL_TRY(const HerePlacement placement, place_here(context, *api, files.directory, limits));
-        warn_of_ignored_environment(context, *environment);
-        return register_submitted_job(
-            context,
-            *api,
-            {.job = here_job(context, id, files, placement), .directory = "."},
-            {{"Environment", captured_environment(context, *environment, files.directory)},
-             {"EnforceIndex", true},
-             {"JobModifyIndex", 0}}
-        );
+        return submit_here(context, *api, files, *environment, limits);
     }
     NL_TRY(const std::string driver, choose_submission_driver(context, *api));
     Submission submission{
         .command = context.arguments(),
         .inputs = files.inputs,
         .collect = files.collect,
-        .id = id,
+        .id = new_submission_id(context.arguments()),
         .driver = driver,
         .image = context.text("image"),
         .limits = limits,
@@ -462,6 +522,7 @@ void add_job_submit_commands(Registry& registry) {
         .example(
             "job submit -wait -upload . -each 'data/*.csv' -collect 'out/*' -- python3 fit.py {}"
         )
+        .example("job submit -here -after fit-3fa9c2d1 -stdout report.txt -- python merge.py")
         .example("job submit -wait -memory 8G -resume fit-3fa9c2d1")
         .bool_flag("wait", "Wait for the job, and download its results.")
         .bool_flag("here", "Run the command as you, in this directory and environment.")
@@ -470,6 +531,13 @@ void add_job_submit_commands(Registry& registry) {
             "With -here, run the command for each line of this file, or - for standard input."
         )
         .list_flag("node", "With -here, run on this node, which must share the directory.")
+        .text_flag(
+            "stdout",
+            "With -here, write each item's standard output to this file, such as 'logs/{/.}.txt'."
+        )
+        .text_flag("stderr", "The same for standard error. A retry appends to this file.")
+        .list_flag("after", "Start only after the job with this ID has succeeded.")
+        .list_flag("after-any", "Start only after the job with this ID has ended in any way.")
         .text_flag("upload", "Run the command in a copy of this directory.")
         .list_flag(
             "each",
@@ -507,6 +575,7 @@ void add_job_submit_commands(Registry& registry) {
             "resume", "Run the items of this job that have not succeeded, with the given limits."
         );
     add_batch_queue_submit_form(registry);
+    add_job_shell_command(registry);
 }
 
 }  // namespace nl::cli

@@ -25,9 +25,12 @@ Result<void> stop_interrupted_job(const Context& context, const std::string& job
 
 }  // namespace
 
-StopOnInterrupt::StopOnInterrupt() {
+StopOnInterrupt::StopOnInterrupt(bool needs_terminal) {
     ::sem_init(&stopper_wakeup, 0, 0);
-    for (const int number : {SIGINT, SIGTERM}) {
+    for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
+        if (number == SIGHUP && !needs_terminal) {
+            continue;
+        }
         struct sigaction current{};
         if (::sigaction(number, nullptr, &current) == 0 && current.sa_handler == SIG_DFL) {
             std::signal(number, defer_signal);

@@ -13,8 +13,9 @@ namespace nl::cli {
 /// Only one may exist at a time. A second signal ends the process at once.
 class StopOnInterrupt {
 public:
-    /// Defers SIGINT and SIGTERM, so that none is lost while the job is being registered.
-    StopOnInterrupt();
+    /// Defers SIGINT and SIGTERM, so that none is lost while the job is being registered. A job
+    /// that needs its terminal is also stopped by SIGHUP.
+    explicit StopOnInterrupt(bool needs_terminal = false);
     /// Ends the process with the signal, if one has arrived.
     ~StopOnInterrupt();
     StopOnInterrupt(const StopOnInterrupt&) = delete;

@@ -1,9 +1,11 @@
 #include "cli/submit/submission.h"
 
+#include "base/bytes.h"
 #include "base/letters.h"
 #include "base/size_text.h"
 #include "base/strings.h"
 #include "compose/hcl_text.h"
+#include "io/entropy.h"
 #include "model/job/resources.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
@@ -24,10 +26,16 @@ constexpr std::string_view kInputOnNode = "${NOMAD_EACH}";
 /// Retries are counted over this time, so it has to be longer than all attempts together.
 constexpr Duration kItemRetryInterval = hours(365 * 24);
 
+/// `job shell` has only some of the flags.
+bool has_limit_flag(const Context& context, std::string_view name) {
+    return std::ranges::count(context.command().flags, name, &FlagSpec::name) > 0 &&
+           context.flags().given(name);
+}
+
 Result<std::optional<std::int64_t>> count_flag(
     const Context& context, std::string_view name, std::int64_t least
 ) {
-    if (!context.flags().given(name)) {
+    if (!has_limit_flag(context, name)) {
         return std::nullopt;
     }
     const std::int64_t count = context.flags().integer(name);
@@ -63,7 +71,7 @@ Result<void> read_cpus_flag(const Context& context, ItemLimits& out) {
 
 /// Reads a size in MiB. As in Docker and Slurm, every unit is a power of 1024.
 Result<std::optional<std::int64_t>> mebibytes_flag(const Context& context, std::string_view name) {
-    if (!context.flags().given(name)) {
+    if (!has_limit_flag(context, name)) {
         return std::nullopt;
     }
     const std::string text = context.text(name);
@@ -304,6 +312,11 @@ std::string submission_id(const std::vector<std::string>& command, std::string_v
         name += lower;
     }
     return fmt::format("{}-{}", name.empty() ? "job" : name, suffix);
+}
+
+std::string new_submission_id(const std::vector<std::string>& command) {
+    constexpr std::size_t kSuffixBytes = 4;
+    return submission_id(command, hex_encode(io::random_bytes(kSuffixBytes)));
 }
 
 std::string with_input_references(

@@ -60,6 +60,9 @@ struct Submission {
 /// Returns a job ID made of the name of the command's script or program, and `suffix`.
 std::string submission_id(const std::vector<std::string>& command, std::string_view suffix);
 
+/// Returns such an ID with a random suffix.
+std::string new_submission_id(const std::vector<std::string>& command);
+
 /// Replaces each placeholder in a shell line with a reference to the item's input that stays one
 /// word, whatever quotes surround it.
 std::string with_input_references(

@@ -23,7 +23,6 @@
 namespace nl::cli {
 namespace {
 
-constexpr int kSubmitExitUnplaced = 2;
 constexpr int kSubmitExitStopped = 3;
 /// As `timeout` reports it.
 constexpr int kSubmitExitTimedOut = 124;
@@ -87,6 +86,29 @@ public:
           bar_(context),
           watcher_(context, api, id_, [this](const std::string& line) { note(line); }),
           results_(context, api, submitted.job, submitted.directory) {}
+
+    /// Returns the exit code of a command whose streams were in a session. It prints nothing after
+    /// an ordinary exit.
+    Result<int> finish_session() {
+        NL_TRY(const Value response, watcher_.all());
+        const Doc items(response);
+        acknowledge_failure(items);
+        const Doc item = items["Items"].at(0);
+        const std::string outcome = item["Outcome"].text();
+        const std::int64_t code = item["ExitCode"].integer();
+        if (outcome == "succeeded" || (outcome == "failed" && code > 0)) {
+            return static_cast<int>(std::min(code, kSubmitExitMax));
+        }
+        if (const std::int64_t signal = item["Signal"].integer();
+            outcome == "failed" && signal > 0) {
+            return kSubmitExitBySignal + static_cast<int>(signal);
+        }
+        context_.error("{}: {}", id_, items["Reason"].text_or(reason_of(item, true)));
+        return outcome == "timed out"                ? kSubmitExitTimedOut
+               : outcome == "out of memory"          ? kSubmitExitBySignal + SIGKILL
+               : items["Status"].text() == "stopped" ? kSubmitExitStopped
+                                                     : 1;
+    }
 
     int run() {
         const InterruptNotice notice(
@@ -200,6 +222,9 @@ private:
             next_.on_job("logs")
         ));
         print_killed_leftovers(items["Items"].list());
+        if (report_unmet_dependency(items)) {
+            return kSubmitExitStopped;
+        }
         if (succeeded == items["Total"].integer()) {
             return has_results ? 0 : 1;
         }
@@ -217,6 +242,16 @@ private:
             );
         }
         return items["Status"].text() == "stopped" ? kSubmitExitStopped : 1;
+    }
+
+    bool report_unmet_dependency(Doc items) {
+        const std::string reason = items["Reason"].text();
+        if (reason.empty() || items["Status"].text() != "stopped") {
+            return false;
+        }
+        context_.error("{} did not start: {}.", id_, reason);
+        note("To run it once that is repaired:\n  " + next_.resume(""));
+        return true;
     }
 
     void print_killed_leftovers(const Value::List& items) {
@@ -274,6 +309,9 @@ private:
         NL_TRY(const Value response, watcher_.all());
         const Doc items(response);
         acknowledge_failure(items);
+        if (report_unmet_dependency(items)) {
+            return kSubmitExitStopped;
+        }
         const Doc item = items["Items"].at(0);
         const std::string outcome = item["Outcome"].text();
         if (item["StartTime"].integer() != 0 && outcome != "lost") {
@@ -290,6 +328,8 @@ private:
         context_.error("{}: {}", id_, reason_of(item, true));
         if (const std::string limits = raised_limits(items["Items"].list()); !limits.empty()) {
             note("To run it again with a higher limit:\n  " + next_.resume(limits));
+        }
+        if (outcome == "timed out" || outcome == "out of memory") {
             return outcome == "timed out" ? kSubmitExitTimedOut : kSubmitExitBySignal + SIGKILL;
         }
         return items["Status"].text() == "stopped" ? kSubmitExitStopped : 1;
@@ -370,7 +410,9 @@ private:
             return fmt::format("timed out after {}", short_duration(time_limit()));
         }
         if (outcome != "failed") {
-            return outcome == "lost" ? "its node was lost" : "stopped";
+            return outcome == "lost"        ? "its node was lost"
+                   : outcome == "cancelled" ? outcome
+                                            : "stopped";
         }
         if (const std::int64_t code = item["ExitCode"].integer(); code > 0) {
             return fmt::format("exit code {}", code);
@@ -394,16 +436,27 @@ private:
         return std::max(item["MemoryMB"].integer(), resources["MemoryMaxMB"].integer());
     }
 
-    Duration time_limit() const { return {group_["MaxRunDuration"].integer()}; }
+    /// The servers give the team's limit to a job that has none.
+    Duration time_limit() {
+        if (!time_limit_) {
+            const Value stored = group_["MaxRunDuration"].integer() > 0
+                                     ? Value()
+                                     : api_.get_for_display({"job", id_});
+            const Doc group = stored.is_null() ? group_ : Doc(stored)["TaskGroups"].at(0);
+            time_limit_ = Duration{group["MaxRunDuration"].integer()};
+        }
+        return *time_limit_;
+    }
 
     /// Returns the flags that double each limit that an item has reached.
-    std::string raised_limits(const Value::List& items) const {
+    std::string raised_limits(const Value::List& items) {
         std::string memory;
         std::string time;
         for (const Doc item : items) {
             if (item["Outcome"].text() == "out of memory") {
                 memory = fmt::format(" -memory {}M", memory_limit_mb(item) * 2);
-            } else if (item["Outcome"].text() == "timed out" && time_limit().ns > 0) {
+            } else if (item["Outcome"].text() == "timed out" &&
+                       group_["MaxRunDuration"].integer() > 0) {
                 time = " -time " + short_duration(time_limit() * 2);
             }
         }
@@ -425,6 +478,7 @@ private:
     /// The allocations whose output has been copied or given up.
     std::set<std::string> relayed_;
     bool lacks_output_{};
+    std::optional<Duration> time_limit_;
     WallTime nodes_checked_{context_.env().now()};
     std::int64_t unreachable_{};
     std::set<std::string> reported_faults_;
@@ -488,6 +542,10 @@ int leave_submitted_job(const Context& context, Api& api, const SubmittedJob& su
     print_progress(context, NextCommands(context, submitted).attach_or_cancel());
     // The job is submitted, whether or not its placement could be read.
     return placed || is_temporary(placed.error()) ? 0 : kSubmitExitUnplaced;
+}
+
+Result<int> exit_code_of_session(const Context& context, Api& api, const SubmittedJob& submitted) {
+    return SubmittedJobFollower(context, api, submitted).finish_session();
 }
 
 int wait_for_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted) {

@@ -7,6 +7,9 @@
 
 namespace nl::cli {
 
+/// The exit code if no node can run the job.
+inline constexpr int kSubmitExitUnplaced = 2;
+
 struct SubmittedJob {
     /// A batch job with one task, in the API's form.
     Value job;
@@ -25,5 +28,8 @@ int leave_submitted_job(const Context& context, Api& api, const SubmittedJob& su
 /// code that the help of `job submit` describes. SIGINT ends the process, and leaves the job
 /// running.
 int wait_for_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted);
+
+/// Returns the exit code for a job with a session that has ended, and names a limit that ended it.
+Result<int> exit_code_of_session(const Context& context, Api& api, const SubmittedJob& submitted);
 
 }  // namespace nl::cli

@@ -9,6 +9,9 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <ranges>
 
 namespace nl::cli {
 
@@ -66,9 +69,33 @@ void warn_of_ignored_environment(const Context& context, const StringMap& passed
     }
 }
 
-std::string captured_environment(
-    const Context& context, const StringMap& added, const std::string& directory
-) {
+void warn_of_slurm_directives(const Context& context) {
+    constexpr std::size_t kHeaderBytesMax = 64U << 10;
+    constexpr std::size_t kWordsExaminedMax = 2;
+    const std::string line = join(context.arguments(), " ");
+    // The script is the program, or the first argument of its interpreter.
+    for (const std::string_view word :
+         strings::split(strings::trim(line), " ") | std::views::take(kWordsExaminedMax)) {
+        const auto path = std::filesystem::path(context.text("upload")) / word;
+        std::error_code error;
+        if (!std::filesystem::is_regular_file(path, error)) {
+            continue;
+        }
+        std::string header(kHeaderBytesMax, '\0');
+        std::ifstream(path).read(header.data(), std::ssize(header));
+        if (header.starts_with("#SBATCH") || header.contains("\n#SBATCH")) {
+            context.ui().warn(fmt::format(
+                "`job submit` ignores the #SBATCH lines of {0}. To apply them, run: {1} slurm "
+                "sbatch {0}",
+                word,
+                context.program()
+            ));
+            return;
+        }
+    }
+}
+
+StringMap current_environment(const Context& context) {
     StringMap variables;
     for (char** entry = environ; *entry != nullptr; ++entry) {
         const auto parts = strings::split(*entry, "=", 2);
@@ -82,9 +109,16 @@ std::string captured_environment(
             variables.emplace(name, parts.back());
         }
     }
+    return variables;
+}
+
+std::string encoded_environment(
+    StringMap variables, const std::string& directory, const std::string& script
+) {
     variables.try_emplace("PWD", directory);
-    for (const auto& [name, value] : added) {
-        variables[name] = value;
+    variables.erase(std::string(model::kSubmittedScriptVariable));
+    if (!script.empty()) {
+        variables[std::string(model::kSubmittedScriptVariable)] = script;
     }
     variables[std::string(model::kSubmitterGroupVariable)] = std::to_string(::getegid());
     std::string entries;

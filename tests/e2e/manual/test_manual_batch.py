@@ -79,6 +79,15 @@ def page(name):
     return [text for _, text in steps(page_path(name).read_text(encoding="utf-8"))]
 
 
+def test_the_guides_to_output_and_shells(tmp_path):
+    with own_cgroups() as name, Cluster() as cluster:
+        agent = cluster.ready(client=f'cgroup_parent = "{name}.slice"\n')
+        reader = shell(agent, tmp_path, "exec 2> said\n" + "\n".join(page("batch-output.md") + page("shell.md")))
+        output = reader.communicate(timeout=3 * DEADLINE * slowdown())[0]
+        shown = block_of("batch-output.md", "10 data") + block_of("batch-output.md", "10\n") + block_of("shell.md", "1 core")
+        assert (output, reader.returncode) == (shown, 0), (tmp_path / "said").read_text()
+
+
 @needs_machines
 def test_the_guide_for_teams(tmp_path):
     enable, first_job, list_queue, quota, attach_quota, stop = page("teams.md")

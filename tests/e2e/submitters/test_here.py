@@ -55,6 +55,35 @@ def test_a_sweep_equals_that_of_gnu_parallel(agent, tmp_path, seed, form):
     assert results_in(ours) == results_in(theirs)
 
 
+@pytest.mark.parametrize("seed", SEEDS)
+def test_the_output_equals_that_of_gnu_parallel(agent, tmp_path, seed):
+    """It goes to files or to `job logs -raw`. Some items print a part of it and fail at first, and some print nothing."""
+    draw = random.Random(f"{seed}/output")
+    names = draw.sample([name for name in ODD_NAMES if "\n" not in name] + ["{.}", "{job}", "a;b", "~"], 6)
+    inputs = [f"data/{number}/{name}-{number}.csv" for number, name in enumerate(names)]
+    ours, theirs = tmp_path / "ours", tmp_path / "theirs"
+    for name in inputs:
+        content = draw.randbytes(draw.choice((0, 1, 70_000, 3_000_000)))
+        for directory in (ours, theirs):
+            (directory / name).parent.mkdir(parents=True)
+            (directory / name).write_bytes(content)
+    write(ours, {"list": "\n".join(inputs), "failing": "\n".join(draw.sample(inputs, 2)),
+                 "step": 'grep -qxF -e "$1" failing && cat "$1" list && exit 3\ncat "$1"\n'})
+    file = draw.choice(["out/{/.}.txt", "out/{}", "out/{.}/{/}"])
+    to_files = f'mkdir -p "$(dirname {file})"; cat {{}} > {file}'
+    printed = [subprocess.run(["parallel", "--will-cite", "--keep-order", line, ":::", *inputs], cwd=theirs, check=True, capture_output=True).stdout
+               for line in ("cat {}", to_files)]
+
+    firsts = [here(agent, *flags, "-each-line", "list", "--", "sh", "step", cwd=ours, code=1) for flags in ((), ("-stdout", file))]
+    write(ours, {"failing": ""})
+    for first in firsts:
+        assert submit(agent, *advised(first.stderr, "-resume")).returncode == 0
+    job = advised(firsts[0].stderr, "-resume")[-1]
+    reader = shell(agent, ours, f"nomad-lite job logs -raw {draw.choice(['', '-f'])} {job} > all")
+    assert (reader.communicate(timeout=DEADLINE)[0], reader.returncode) == ("", 0)
+    assert (ours / "all").read_bytes() == printed[0] and results_in(ours) == results_in(theirs)
+
+
 def test_repeated_lines_run_repeatedly_and_are_resumed_one_by_one(agent, tmp_path):
     first = here(agent, "-each-line", "-", "mkdir once || test -e repaired && echo {} >> done", input="a\na\na\n", cwd=tmp_path, code=1)
     (tmp_path / "repaired").touch()

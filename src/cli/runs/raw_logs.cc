@@ -1,0 +1,242 @@
+#include "cli/runs/raw_logs.h"
+
+#include "cli/follow/log_relay.h"
+#include "cli/follow/task_log.h"
+#include "cli/output/one_line.h"
+#include "cli/output/tables.h"
+#include "cli/submit/item_watcher.h"
+
+#include <algorithm>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::int64_t kMissingOutputsNamedMax = 10;
+constexpr std::size_t kRawInputWidth = 100;
+
+bool has_item_ended(Doc item) {
+    return item["Outcome"].text() != "waiting" && item["Outcome"].text() != "running";
+}
+
+class RawLogPrinter {
+public:
+    RawLogPrinter(const Context& context, Api& api, const std::string& id, Doc job)
+        : context_(context),
+          api_(api),
+          id_(id),
+          job_(job),
+          stream_(context.on("stderr") ? "stderr" : "stdout"),
+          watcher_(context, api, id, [&context](const std::string& line) {
+              context.env().err(line + "\n");
+          }) {}
+
+    Result<int> run() {
+        NL_TRY(items_, watcher_.all());
+        const std::string group = context_.argument(1);
+        std::int64_t selected = 0;
+        for (std::size_t position = 0; position < Doc(items_)["Items"].list().size(); ++position) {
+            if (group.empty() || item_at(position)["Group"].text() == group) {
+                NL_TRY_VOID(print_item(position));
+                ++selected;
+            }
+        }
+        if (selected == 0) {
+            return failure(
+                "job {} has no items{}", id_, group.empty() ? "" : " in the group " + group
+            );
+        }
+        if (failed_ > 0) {
+            context_.ui().warn(fmt::format(
+                "{} did not succeed, so the output may be incomplete.", plural(failed_, "item")
+            ));
+        }
+        if (missing_ > kMissingOutputsNamedMax) {
+            context_.error("The output of {} more is missing.", missing_ - kMissingOutputsNamedMax);
+        }
+        return missing_ > 0 ? 1 : 0;
+    }
+
+private:
+    Doc item_at(std::size_t position) const { return Doc(items_)["Items"].at(position); }
+
+    Result<std::string> task_of(Doc item) const {
+        for (const Doc group : job_["TaskGroups"].list()) {
+            if (group["Name"].text() != item["Group"].text()) {
+                continue;
+            }
+            const Doc first = group["Tasks"].at(0);
+            if (const std::string file = first["Config"][stream_ + "_file"].text(); !file.empty()) {
+                return failure(
+                    "job {} writes that output to \"{}\" in {}: read the files instead",
+                    id_,
+                    file,
+                    first["Config"]["directory"].text()
+                );
+            }
+            if (group["Tasks"].list().size() == 1 && !context_.flags().given("task")) {
+                return first["Name"].text();
+            }
+            for (const Doc task : group["Tasks"].list()) {
+                if (task["Name"].text() == context_.text("task")) {
+                    return task["Name"].text();
+                }
+            }
+        }
+        return failure("-raw needs -task with a task of the group {}", item["Group"].text());
+    }
+
+    Result<void> print_item(std::size_t position) {
+        NL_TRY(const std::string task, task_of(item_at(position)));
+        std::optional<Result<void>> printed;
+        if (context_.on("f")) {
+            NL_TRY(printed, follow(position, task));
+        }
+        const Doc item = item_at(position);
+        if (!printed) {
+            printed = print_attempt(item, task);
+        }
+        failed_ += has_item_ended(item) && item["Outcome"].text() != "succeeded" ? 1 : 0;
+        if (!*printed && ++missing_ <= kMissingOutputsNamedMax) {
+            context_.error(
+                "The output of {} is missing: {}.",
+                one_line(
+                    item["Input"].text_or(
+                        fmt::format("{}[{}]", item["Group"].text(), item["Index"].integer())
+                    ),
+                    kRawInputWidth
+                ),
+                printed->error().message
+            );
+        }
+        return {};
+    }
+
+    /// Waits for the item's end, and copies its output meanwhile. Returns nullopt if no byte has
+    /// been printed, and otherwise whether all have.
+    Result<std::optional<Result<void>>> follow(std::size_t position, const std::string& task) {
+        std::int64_t copied = 0;
+        const auto copy = [&](std::string_view bytes) {
+            copied += std::ssize(bytes);
+            context_.env().out(bytes);
+        };
+        std::unique_ptr<LogRelay> relay;
+        std::string followed;
+        while (!has_item_ended(item_at(position))) {
+            const Doc item = item_at(position);
+            const bool has_started =
+                item["Outcome"].text() == "running" && item["StartTime"].integer() != 0;
+            if (has_started && item["AllocID"].text() != followed) {
+                relay.reset();
+                if (copied == 0) {
+                    followed = item["AllocID"].text();
+                    relay = std::make_unique<LogRelay>(
+                        context_,
+                        api_.settings(),
+                        followed,
+                        task,
+                        sink_for("stdout", copy),
+                        sink_for("stderr", copy)
+                    );
+                }
+            }
+            NL_TRY_VOID(watcher_.next());
+            NL_TRY_OR(items_, api_.get({"job", id_, "items"}), "Error reading the job's items");
+            if (position >= Doc(items_)["Items"].list().size()) {
+                return failure("job {} was replaced while its output was being printed", id_);
+            }
+        }
+        const Result<void> finished = relay ? relay->finish() : Result<void>();
+        if (copied == 0) {
+            return std::nullopt;
+        }
+        const Doc item = item_at(position);
+        if (item["AllocID"].text() != followed || copied > size_of_output(item).value_or(copied)) {
+            return Result<void>(
+                failure("a part of an earlier attempt was printed, so read it again without -f")
+            );
+        }
+        return finished ? check_size(item, copied) : finished;
+    }
+
+    /// Progress bars are on standard error, so that stream is shown too, unless -stdout is given.
+    LogSink sink_for(std::string_view stream, LogSink selected) const {
+        if (stream == stream_) {
+            return selected;
+        }
+        return stream == "stderr" && !context_.on("stdout") ? context_.env().err
+                                                            : LogSink([](std::string_view) {});
+    }
+
+    std::optional<std::int64_t> size_of_output(Doc item) const {
+        const bool is_known =
+            stream_ == "stdout" && has_item_ended(item) && !item["StdoutBytes"].is_null();
+        return is_known ? std::optional(item["StdoutBytes"].integer()) : std::nullopt;
+    }
+
+    Result<void> check_size(Doc item, std::int64_t copied) const {
+        if (const std::int64_t size = size_of_output(item).value_or(copied); size != copied) {
+            return failure("its node has only {} of {} bytes", copied, size);
+        }
+        return {};
+    }
+
+    Result<void> print_attempt(Doc item, const std::string& task) {
+        if (item["Outcome"].text() == "waiting") {
+            return failure("it has yet to run; pass -f to wait for it");
+        }
+        if (item["StartTime"].integer() == 0) {
+            return failure("it has not started");
+        }
+        // A node retains no empty logs, and a log may begin with an attempt that a reboot ended.
+        const std::optional<std::int64_t> size = size_of_output(item);
+        if (size == 0) {
+            return {};
+        }
+        std::int64_t copied = 0;
+        LogCursor cursor({item["AllocID"].text(), task, stream_}, size);
+        NL_TRY_VOID(cursor.copy(context_.env(), api_, false, [&](std::string_view bytes) {
+            copied += std::ssize(bytes);
+            context_.env().out(bytes);
+        }));
+        if (cursor.has_gap()) {
+            return failure("a node keeps only the newest log files; write large output with -stdout"
+            );
+        }
+        if (!has_item_ended(item)) {
+            return failure("it is still running; pass -f to wait for it");
+        }
+        return check_size(item, copied);
+    }
+
+    const Context& context_;
+    Api& api_;
+    const std::string id_;
+    const Doc job_;
+    const std::string stream_;
+    ItemWatcher watcher_;
+    Value items_;
+    std::int64_t missing_{};
+    std::int64_t failed_{};
+};
+
+}  // namespace
+
+Result<int> print_raw_logs(const Context& context, Api& api, const std::string& id) {
+    for (const char* flag : {"since", "n", "timestamps", "failed", "access"}) {
+        if (context.flags().given(flag)) {
+            return failure(
+                "-raw prints all of the output as it is, so it cannot be combined with -{}", flag
+            );
+        }
+    }
+    if (context.on("stdout") && context.on("stderr")) {
+        return failure("-raw prints one stream, so pass only one of -stdout and -stderr");
+    }
+    NL_TRY_OR(const Value job, api.get({"job", id}), "Error reading job \"{}\"", id);
+    if (Doc(job)["Type"].text() != "batch") {
+        return failure("-raw is for batch jobs; for one instance of {}, use `alloc logs`", id);
+    }
+    return RawLogPrinter(context, api, id, job).run();
+}
+
+}  // namespace nl::cli
