@@ -1,4 +1,5 @@
 """`job shell` for a member of a team, in a real terminal and with pipes."""
+import contextlib
 import fcntl
 import os
 import pty
@@ -45,10 +46,8 @@ class Terminal:
         os.write(self.fd, text.encode())
 
     def has_shown(self, pattern):
-        try:
+        with contextlib.suppress(OSError):
             self.seen += os.read(self.fd, 1 << 16).decode(errors="replace")
-        except OSError:
-            pass
         return re.search(pattern, self.seen)
 
     def expect(self, pattern):
