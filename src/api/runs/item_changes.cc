@@ -113,7 +113,7 @@ bool is_item_unfinished(const server::JobItem& item) {
     return item.outcome == "waiting" || item.outcome == "running";
 }
 
-/// An item may end while the command is on its way, so the reply comes from the state after it.
+/// An item may end while the command is in flight, so the reply comes from the state after it.
 Answering report_item_changes(
     std::vector<server::JobItem> items,
     std::function<bool(const state::Snapshot&, const server::JobItem&)> has_changed
