@@ -395,7 +395,7 @@ WANTED = {
     "docs/tutorials/first-day.md": ["site, version 0: 1 of 1 healthy", "exited with 1", "The first failure was of task", r"https://\S+/ui/"],
     "docs/tutorials/web-app.md": [r"(?s)visits: 1\n.*visits: 2\n"],
     "docs/tutorials/nightly.md": ["exporting users", "exporting orders", r"report +all tables are exported"],
-    "docs/guides/queue.md": ["limit on parallel runs", "Stopped 5 child jobs", "CPU Seconds", "fitting b.csv"],
+    "docs/guides/queue.md": ["limit on parallel runs", "Stopped 5 child jobs", "CPU Seconds", "fitting b.csv", "Cancelled b.csv"],
     "docs/guides/jobs.md": ["Job validation successful", r"(\nfiles +10\.0\.0\.5:\d+ .*){2}"],
     "docs/guides/monitoring.md": ["\nnomad_raft_is_leader", "SUCCESS"],
     "docs/guides/web-interface.md": [r"https://\S+\?ott="],

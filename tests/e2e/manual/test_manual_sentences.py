@@ -108,6 +108,7 @@ TYPED = [
 ELSEWHERE = {
     "agent -config": "tests/e2e/manual_pages.py",
     "job pause -end": "docs/guides/queue.md",
+    "job stop -item": "docs/guides/queue.md",
     "job submit -here": "tests/e2e/manual/test_manual_batch.py",
     "job restart -reschedule": "tests/e2e/drill/test_repairs.py",
     "cluster backup -status": "tests/e2e/manual/test_manual_volumes.py",
