@@ -1,6 +1,6 @@
 # gRPC and Beast stay behind io's headers; the commands are plain C++.
 nl_module(cli os BRIEF_OPTIMISING PRECOMPILE cli/context.h filesystem
-  DEPS base hcl expr model wire jobspec compose detect release outcome io agent backup install
+  DEPS base hcl expr model wire jobspec compose detect release outcome slurm io agent backup install
   LIBS nl_io_http
   TEST_DEPS)
 

@@ -29,7 +29,7 @@ constexpr auto kHelpSections = std::to_array<HelpSection>({
     {"", "Common commands", "deploy install top doctor run stop status alloc job node agent"},
     {"",
      "Applications and their data",
-     "var volume service deployment queue explain eval scaling fmt ui"},
+     "var volume service deployment queue slurm explain eval scaling fmt ui"},
     {"",
      "The cluster",
      "cluster server network operator system plugin monitor agent-info config uninstall"},

@@ -5,6 +5,7 @@
 #include "cli/context.h"
 #include "cli/help.h"
 #include "cli/requests/command_trace.h"
+#include "slurm/options.h"
 
 #include <algorithm>
 #include <array>
@@ -233,6 +234,11 @@ int run(
             typed_words(line, environment.variable("COMP_POINT").value_or(""));
         typed.insert(typed.begin(), "--");
         return run_command(registry, *registry.find("complete"), typed, environment, program);
+    }
+    if (!words.empty() && std::ranges::count(slurm::kCommands, base_name(words[0])) > 0) {
+        std::vector<std::string> line = words;
+        line[0] = base_name(words[0]);
+        return run_command(registry, *registry.find("slurm"), line, environment, program);
     }
     if (words.size() < 2) {
         environment.out(group_help(registry, "", program));

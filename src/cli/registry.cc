@@ -120,6 +120,9 @@ Registry make_registry() {
     NL_COMMANDS(add_job_runs_commands);
     NL_COMMANDS(add_queue_commands);
 
+    // slurm/
+    NL_COMMANDS(add_slurm_commands);
+
     // snapshot/
     NL_COMMANDS(add_data_file_commands);
     NL_COMMANDS(add_operator_snapshot_commands);

@@ -56,8 +56,12 @@ void add_batch_capacity(const model::Node& node, const Context& context, Value::
     const std::int64_t unreserved_cores = std::ssize(cpu.reservable_cpu_cores) - held.cores;
     const bool shares_cores = sched::gives_item_cores(context.state, node);
     std::int64_t gpus = 0;
+    Value::Map gpu_models;
     for (const model::NodeDeviceResource& device : node.node_resources->devices) {
-        gpus += device.type == "gpu" ? std::ssize(device.instances) : 0;
+        if (device.type == "gpu") {
+            gpus += std::ssize(device.instances);
+            gpu_models[device.vendor + "/gpu/" + device.name] = std::ssize(device.instances);
+        }
     }
     out["Cores"] = cpu.total_cpu_cores;
     out["SharesCores"] = shares_cores;
@@ -65,6 +69,7 @@ void add_batch_capacity(const model::Node& node, const Context& context, Value::
     out["FreeMemoryMB"] = capacity.memory.at(place) - held.sum.memory_mb;
     out["FreeDiskMB"] = capacity.disk.at(place) - held.sum.disk_mb;
     out["GPUs"] = gpus;
+    out["GPUModels"] = std::move(gpu_models);
 }
 
 Value submitter_nodes(const Context& context) {

@@ -19,7 +19,7 @@ bool is_on(const std::optional<std::string>& value) {
 
 bool submits_here(const Context& context) {
     const auto is_here = [](const FlagSpec& flag) { return flag.name == "here"; };
-    return context.command().path == "job shell" ||
+    return context.command().path == "job shell" || context.command().path == "slurm" ||
            (std::ranges::any_of(context.command().flags, is_here) && context.on("here"));
 }
 

@@ -1,0 +1,28 @@
+#pragma once
+// Reads jobs and nodes from the servers, in the form that Slurm's commands show.
+
+#include "cli/context.h"
+#include "slurm/jobs.h"
+#include "slurm/request.h"
+
+namespace nl::cli {
+
+/// Returns the name of this process's user, or its UID if it has none.
+std::string own_user_name();
+slurm::LocalClock slurm_clock(const Context& context);
+
+/// Returns the jobs that the caller may read, and at least all items that pass the filter.
+Result<std::vector<slurm::Job>> read_slurm_jobs(Api& api, const slurm::JobFilter& filter);
+/// Adds what the queue shows of other members' jobs.
+Result<void> add_foreign_jobs(
+    Api& api, const slurm::JobFilter& filter, std::vector<slurm::Job>& jobs
+);
+/// Returns true if the number is that of one of the jobs, or of one of their items.
+bool has_slurm_job(const std::vector<slurm::Job>& jobs, std::int64_t number);
+
+/// Leaves out the nodes that cannot run the caller's jobs.
+Result<std::vector<slurm::Node>> read_slurm_nodes(Api& api);
+/// Adds the cores in use and the team's time limit.
+Result<void> add_node_usage(Api& api, std::vector<slurm::Node>& nodes);
+
+}  // namespace nl::cli

@@ -1,0 +1,355 @@
+// sbatch, and srun outside a job, which both submit a job.
+
+#include "base/letters.h"
+#include "base/strings.h"
+#include "cli/requests/wait.h"
+#include "cli/slurm/cluster_view.h"
+#include "cli/slurm/slurm_commands.h"
+#include "cli/submit/here_placement.h"
+#include "cli/submit/item_session.h"
+#include "cli/submit/item_watcher.h"
+#include "cli/submit/submitter_environment.h"
+#include "model/runs/item_template.h"
+#include "model/runs/submission_numbers.h"
+#include "model/runs/submitted.h"
+#include "slurm/file_pattern.h"
+
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+
+namespace nl::cli {
+namespace {
+
+/// The options that squeue, sacct and scontrol show later.
+constexpr std::array kRecordedOptions{
+    "job-name",
+    "account",
+    "qos",
+    "comment",
+    "wckey",
+    "dependency",
+    "output",
+    "error",
+    "ntasks",
+    "cpus-per-task",
+    "no-requeue",
+    "command",
+    "sbatch",
+    "srun"
+};
+
+Result<std::string> absolute_directory(const std::string& path) {
+    std::error_code error;
+    const std::filesystem::path out = std::filesystem::canonical(path, error);
+    if (error || !std::filesystem::is_directory(out, error)) {
+        return failure(
+            "cannot use the directory \"{}\": {}", path, error ? error.message() : "it is a file"
+        );
+    }
+    return out.string();
+}
+
+std::string output_template(const slurm::Request& request, std::string_view option) {
+    slurm::PatternValues known{
+        {'u', own_user_name()},
+        {'x', request.options.text("job-name")},
+        {'n', "0"},
+        {'t', "0"},
+        {'s', "batch"}
+    };
+    if (!request.array) {
+        known['a'] = slurm::kNoArrayIndex;
+    }
+    const slurm::PatternValues names{
+        {'A', "job"}, {'j', "item"}, {'J', "item"}, {'N', "node"}, {'a', ""}
+    };
+    std::string out;
+    for (const auto& part : slurm::parse_file_pattern(request.options.text(option), known)) {
+        const std::string width = part.width > 0 ? fmt::format(":{}", part.width) : "";
+        out += part.letter == '\0' ? model::literal_template(part.text)
+                                   : "{" + names.at(part.letter) + width + "}";
+    }
+    return out;
+}
+
+Result<void> set_slurm_variables(
+    const slurm::Request& request, const slurm::Placement& placement, HereOptions& here
+) {
+    StringMap& fixed = here.environment;
+    for (auto& [name, value] : slurm::request_variables(request, placement)) {
+        fixed[name] = std::move(value);
+    }
+    utsname machine{};
+    ::uname(&machine);
+    NL_TRY(fixed["SLURM_SUBMIT_DIR"], absolute_directory("."));
+    fixed["SLURM_SUBMIT_HOST"] = machine.nodename;
+    fixed["SLURM_JOB_USER"] = own_user_name();
+    fixed["SLURM_JOB_UID"] = std::to_string(::geteuid());
+    fixed["SLURM_JOB_GID"] = std::to_string(::getegid());
+    fixed.try_emplace("TMPDIR", "/tmp");
+    if (request.options.has("chdir")) {
+        fixed["PWD"] = here.directory;
+    }
+    StringMap& varying = here.item_variables;
+    varying["SLURM_JOB_ID"] = varying["SLURM_JOBID"] = "{item}";
+    varying["SLURM_JOB_NODELIST"] = varying["SLURM_NODELIST"] = varying["SLURMD_NODENAME"] =
+        "{node}";
+    varying["SLURM_RESTART_COUNT"] = "{restarts}";
+    if (request.array) {
+        varying["SLURM_ARRAY_JOB_ID"] = "{job}";
+        varying["SLURM_ARRAY_TASK_ID"] = "{}";
+    }
+    return {};
+}
+
+/// Places the job among the nodes that can use its directory and environment.
+Result<slurm::Placement> place_slurm_job(
+    const Context& context, Api& api, const slurm::Request& request, HereOptions& here
+) {
+    NL_TRY(std::vector<slurm::Node> nodes, read_slurm_nodes(api));
+    here.node_pool = slurm::choose_partition(request, nodes);
+    // Without any node, place_here() has the better explanation.
+    if (!nodes.empty()) {
+        NL_TRY_VOID(slurm::place(request, here.node_pool, nodes));
+    }
+    HereOptions probe = here;
+    probe.limits.cpus = 1;
+    NL_TRY(const HerePlacement usable, place_here(context, api, probe));
+    std::erase_if(nodes, [&](const slurm::Node& node) {
+        return !Doc(usable.constraints.front())["RTarget"].text().contains(node.id);
+    });
+    return slurm::place(request, here.node_pool, nodes);
+}
+
+void set_slurm_limits(
+    const slurm::Request& request, const slurm::Placement& placement, HereOptions& here
+) {
+    // The default is also one core, but it shares cores if services leave none free.
+    if (placement.cpus > 1) {
+        here.limits.cpus = placement.cpus;
+    }
+    here.limits.memory_mb = placement.memory_mb;
+    if (request.gpus > 0) {
+        here.limits.gpus = request.gpus;
+    }
+    if (request.time_limit > 0) {
+        here.limits.time = seconds(request.time_limit);
+    }
+    if (request.array) {
+        here.limits.max_parallel = request.array->limit;
+        for (const std::int64_t index : request.array->indexes) {
+            here.inputs.push_back(std::to_string(index));
+        }
+    }
+    if (const auto& warning = request.warning) {
+        const char* const target = warning->is_for_script ? ":command" : ":steps";
+        here.warning = {
+            warning->name + (here.has_session ? "" : target), seconds(warning->seconds_before)
+        };
+    }
+}
+
+Result<Value::List> slurm_dependencies(Api& api, const slurm::Request& request) {
+    Value::List out;
+    if (request.dependencies.empty()) {
+        return out;
+    }
+    slurm::JobFilter filter;
+    for (const slurm::Dependency& dependency : request.dependencies) {
+        filter.jobs.push_back({.number = dependency.job});
+    }
+    NL_TRY(const std::vector<slurm::Job> jobs, read_slurm_jobs(api, filter));
+    for (const slurm::Dependency& dependency : request.dependencies) {
+        const auto job = std::ranges::find(jobs, dependency.job, &slurm::Job::number);
+        if (job == jobs.end()) {
+            return failure(
+                "--dependency: {} is not the number of one of your jobs or whole arrays",
+                dependency.job
+            );
+        }
+        constexpr std::array kConditions{"succeeded", "completed", "failed"};
+        out.emplace_back(Value::Map{
+            {"Name", fmt::format("{}{}", model::kSubmissionDependency, job->id)},
+            {"Until", kConditions.at(static_cast<std::size_t>(dependency.kind))}
+        });
+    }
+    return out;
+}
+
+void request_gpu_model(Value& job, const std::string& model) {
+    Value* place = &job;
+    for (const char* field : {"TaskGroups", "Tasks", "Resources", "Devices"}) {
+        place = &place->as_map()->at(field);
+        place = place->as_list() != nullptr ? &place->as_list()->front() : place;
+    }
+    place->as_map()->insert_or_assign("Name", model);
+}
+
+/// Completes `here`, which has the command, and prints the warning about foreign options.
+Result<HereRequest> prepare_slurm_job(
+    const Context& context, Api& api, const slurm::Request& request, HereOptions here
+) {
+    const slurm::Options& options = request.options;
+    NL_TRY(here.directory, absolute_directory(options.text("chdir", ".")));
+    here.environment.merge(slurm::exported_variables(options, current_environment(context)));
+    here.is_literal = here.is_quiet = true;
+    here.nodes = request.nodes;
+    here.excluded_nodes = request.excluded_nodes;
+    NL_TRY(const slurm::Placement placement, place_slurm_job(context, api, request, here));
+    set_slurm_limits(request, placement, here);
+    NL_TRY_VOID(set_slurm_variables(request, placement, here));
+    NL_TRY(HereRequest out, prepare_here_job(context, api, here));
+    if (!placement.gpu_model.empty()) {
+        request_gpu_model(out.job, placement.gpu_model);
+    }
+    Value::Map& job = *out.job.as_map();
+    NL_TRY(job["After"], slurm_dependencies(api, request));
+    // sacct also shows the jobs of srun.
+    job["Retain"] = Value::Map{{"Age", kSubmissionRetention.ns}};
+    for (const char* name : kRecordedOptions) {
+        if (options.has(name)) {
+            job["Meta"].as_map()->emplace(
+                fmt::format("{}{}", model::kLabelMetaPrefix, name), options.text(name)
+            );
+        }
+    }
+    out.request["Hold"] = options.has("hold");
+    if (!placement.warning.empty()) {
+        context.ui().warn(fmt::format("{}: warning: {}", context.argument(0), placement.warning));
+    }
+    return out;
+}
+
+Result<std::string> read_batch_script(const Context& context, const slurm::Options& given) {
+    if (given.has("wrap")) {
+        if (!given.arguments.empty()) {
+            return failure("--wrap takes the whole command as one argument: put it in quotes");
+        }
+        return slurm::wrapped_script(given.text("wrap"));
+    }
+    const bool is_piped = given.arguments.empty() || given.arguments[0] == "/dev/stdin";
+    return context.env().read_file(is_piped ? "-" : given.arguments[0]);
+}
+
+/// The first argument names the job, unless an option does.
+void record_command(slurm::Options& options, const char* submitter) {
+    const std::string program = options.arguments.empty() ? submitter : options.arguments[0];
+    options.values.try_emplace(
+        "job-name", options.has("wrap") ? "wrap" : strings::split(program, "/").back()
+    );
+    options.set(submitter, "true");
+    if (!options.arguments.empty()) {
+        options.set("command", program);
+    }
+}
+
+Result<int> wait_for_slurm_job(
+    const Context& context, Api& api, const std::string& id, std::int64_t number
+) {
+    for (Wait wait(context.env(), &api, {.subject = fmt::format("job {}", number)});
+         wait.next_round();) {
+        NL_TRY(const Value counts, wait.watch({"job", id, "items"}, {{"summary", "true"}}));
+        if (have_items_ended(counts)) {
+            break;
+        }
+    }
+    NL_TRY(
+        const std::vector<slurm::Job> jobs, read_slurm_jobs(api, {.jobs = {{.number = number}}})
+    );
+    if (jobs.empty()) {
+        return failure("job {} was removed before its result was read", number);
+    }
+    return slurm::exit_code_of(jobs.front());
+}
+
+/// Several tasks, labels and files need another srun inside the job.
+Result<void> set_session_command(const slurm::Request& request, HereOptions& here) {
+    const slurm::Options& options = request.options;
+    for (const char* name : {"label", "output", "error", "kill-on-bad-exit", "overcommit"}) {
+        if (options.has(name)) {
+            const std::string value = options.text(name);
+            here.command.push_back(fmt::format("--{}{}{}", name, value.empty() ? "" : "=", value));
+        }
+    }
+    if (request.tasks > 1 || !here.command.empty()) {
+        std::error_code error;
+        const std::string self = std::filesystem::read_symlink("/proc/self/exe", error);
+        if (error) {
+            return failure("cannot find this program: {}", error.message());
+        }
+        here.command.insert(here.command.begin(), {self, "slurm", "srun"});
+        here.command.emplace_back("--");
+    } else {
+        here.environment["SLURM_STEP_ID"] = here.environment["SLURM_STEPID"] = "0";
+    }
+    here.environment["SLURM_NTASKS"] = here.environment["SLURM_NPROCS"] =
+        std::to_string(request.tasks);
+    here.command.insert(here.command.end(), options.arguments.begin(), options.arguments.end());
+    return {};
+}
+
+}  // namespace
+
+Result<int> run_sbatch(Context& context, const slurm::Options& given) {
+    HereOptions here;
+    NL_TRY(here.script, read_batch_script(context, given));
+    NL_TRY(
+        slurm::Options merged,
+        slurm::sbatch_options(given, current_environment(context), here.script)
+    );
+    record_command(merged, "sbatch");
+    if (merged.text("output").empty()) {
+        merged.set("output", merged.has("array") ? "slurm-%A_%a.out" : "slurm-%j.out");
+    }
+    NL_TRY(const slurm::Request request, slurm::read_request(std::move(merged)));
+    const slurm::Options& options = request.options;
+    if (!given.arguments.empty()) {
+        here.command.assign(given.arguments.begin() + 1, given.arguments.end());
+    }
+    here.files = {
+        .in = output_template(request, "input"),
+        .out = output_template(request, "output"),
+        .err = output_template(request, options.text("error").empty() ? "output" : "error"),
+        .mode = lower_case(options.text("open-mode", "truncate"))
+    };
+    NL_TRY(Api* const api, context.api());
+    NL_TRY(HereRequest prepared, prepare_slurm_job(context, *api, request, std::move(here)));
+    if (options.has("test-only")) {
+        context.ui().warn("sbatch: A node can hold the job. Nothing was submitted.");
+        return 0;
+    }
+    const std::string id = Doc(prepared.job)["ID"].text();
+    NL_TRY_OR(
+        const Value reply, register_here_job(*api, std::move(prepared)), "cannot submit the job"
+    );
+    if (const std::string warnings = Doc(reply)["Warnings"].text(); !warnings.empty()) {
+        context.ui().warn("sbatch: warning: " + warnings);
+    }
+    const std::int64_t number = Doc(reply)["Number"].integer();
+    if (options.has("parsable") || !options.has("quiet")) {
+        context.line("{}{}", options.has("parsable") ? "" : "Submitted batch job ", number);
+    }
+    return options.has("wait") ? wait_for_slurm_job(context, *api, id, number) : 0;
+}
+
+Result<int> run_srun(Context& context, const slurm::Options& given) {
+    if (given.arguments.empty()) {
+        return failure("name a program to run, as in srun --pty bash");
+    }
+    if (context.env().variable("SLURM_JOB_ID")) {
+        return run_slurm_step(context, given);
+    }
+    slurm::Options options = given;
+    record_command(options, "srun");
+    NL_TRY(const slurm::Request request, slurm::read_request(std::move(options)));
+    HereOptions here{.waits = true, .has_session = true};
+    NL_TRY_VOID(set_session_command(request, here));
+    NL_TRY(Api* const api, context.api());
+    NL_TRY(HereRequest prepared, prepare_slurm_job(context, *api, request, std::move(here)));
+    return run_item_session(context, *api, std::move(prepared), given.has("pty"));
+}
+
+}  // namespace nl::cli
