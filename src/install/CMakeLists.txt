@@ -1,4 +1,4 @@
-nl_module(install os BRIEF_OPTIMISING DEPS base wire api io supervisor drivers agent)
+nl_module(install os BRIEF_OPTIMISING DEPS base wire slurm api io supervisor drivers agent)
 
 # `install` writes the same service and monitoring files as the packages hold.
 set(unit_file ${CMAKE_SOURCE_DIR}/packaging/nomad-lite.service.in)

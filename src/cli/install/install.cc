@@ -18,6 +18,7 @@
 #include "install/program_files.h"
 #include "install/purge.h"
 #include "install/service_user.h"
+#include "install/slurm_links.h"
 #include "install/system_service.h"
 #include "io/files.h"
 #include "supervisor/launch.h"
@@ -192,6 +193,20 @@ Result<void> roll_back(const Context& context, const install::Machine& machine) 
     return install::remove_kept_programs(machine);
 }
 
+Result<void> check_slurm_flag(const Context& context, const install::Machine& machine) {
+    return context.on("slurm")
+               ? install::check_slurm_names(machine, context.env().variable("PATH").value_or(""))
+               : Result<void>();
+}
+
+Result<void> apply_slurm_flag(const Context& context, const install::Machine& machine) {
+    if (!context.flags().given("slurm")) {
+        return install::update_slurm_links(machine);
+    }
+    return context.on("slurm") ? install::install_slurm_links(machine)
+                               : install::remove_slurm_links(machine);
+}
+
 Result<void> install_on(const Context& context, const install::Machine& machine) {
     const install::SystemService service(machine);
     const bool by_package = context.on("package");
@@ -211,6 +226,7 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
     }
     NL_TRY_VOID(check_can_restart(context, service));
     NL_TRY_VOID(check_team_setup(context, *found));
+    NL_TRY_VOID(check_slurm_flag(context, machine));
     const bool is_upgrade = install::is_other_program_installed(machine);
     NL_TRY(const bool is_new, configure_agent(context, machine, *found, service.may_have_flags()));
     NL_TRY(const bool other_team, configure_team(context, machine));
@@ -243,6 +259,7 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
     };
     NL_TRY_VOID(is_upgrade ? install::set_program_aside(machine) : Result<void>());
     NL_TRY(const bool other_program, install::install_program(machine, help));
+    NL_TRY_VOID(apply_slurm_flag(context, machine));
     NL_TRY(const bool other_service, service.install(user));
     warn_of_limits(context, config);
     if (machine.is_real()) {
@@ -299,8 +316,10 @@ Result<int> run_install(Context& context) {
     if (context.on("rollback") && (restores || given("join"))) {
         return context.usage_error("-rollback cannot be used with -join or -restore");
     }
-    if (context.on("rollback") && context.flags().given("users")) {
-        return context.usage_error("-rollback cannot be used with -users");
+    for (const char* flag : {"users", "slurm"}) {
+        if (context.on("rollback") && context.flags().given(flag)) {
+            return context.usage_error(fmt::format("-rollback cannot be used with -{}", flag));
+        }
     }
     NL_TRY(const install::Machine machine, open_machine(context));
     if (context.on("rollback")) {
@@ -351,6 +370,7 @@ Result<void> uninstall_from(const Context& context, const install::Machine& mach
     }
     NL_TRY_VOID(service.uninstall());
     NL_TRY_VOID(install::keep_ipc_after_logout(machine, false));
+    NL_TRY_VOID(install::remove_slurm_links(machine));
     NL_TRY_VOID(install::uninstall_program(machine));
     // A killed agent leaves its address file behind, and commands would keep trying to connect to
     // it.
@@ -427,6 +447,11 @@ void add_install_commands(Registry& registry) {
         .text_flag(
             "users",
             "Let this Unix group's members run `job submit -here`. An empty name turns that off."
+        )
+        .bool_flag(
+            "slurm",
+            "Link sbatch, squeue and five more of Slurm's commands to this program. -slurm=false "
+            "removes the links."
         )
         .text_flag("advertise", "The address at which other machines reach this one.")
         .duration_flag("certificate-ttl", "The lifetime of certificates. Defaults to 90 days.")

@@ -9,6 +9,7 @@ from manual_pages import INSTALLED, blocks, page_path, run_script, writing
 # Tests beside this one, and the pages whose commands and files they run.
 RUN_BY = {
     "test_manual_batch.py": ["batch.md", "uploads.md", "batch-output.md", "shell.md", "teams.md"],
+    "test_manual_slurm.py": ["slurm.md"],
     "test_first_month.py": ["operating.md", "recovery.md", "lost-servers.md", "ca-rotation.md"],
     "test_manual_containers.py": ["compose.md", "compose-rules.md", "containers.md", "deploy.md", "deploy-data.md", "images.md"],
     "test_manual_certificates.py": ["certificates.md"],

@@ -1,0 +1,29 @@
+"""Follows the guide to Slurm's commands."""
+import re
+
+from harness import BINARY, until
+from manual.test_manual_batch import page
+from manual_pages import block_of
+from team import needs_machines, team_machines
+
+
+def normalized(output):
+    """The page has no spaces at the ends of lines, and the run time varies."""
+    return re.sub(r" +$|\d:\d\d", "", output, flags=re.M)
+
+
+@needs_machines
+def test_the_guide_for_slurm():
+    install, submit, watch, cancel, remove = page("slurm.md")
+    with team_machines(install=False) as (lab,):
+        def prints(command, beginning):
+            until(f"the output of {command}", lambda: normalized(lab.sh("one", command).stdout) == normalized(block_of("slurm.md", beginning)))
+
+        lab.run(BINARY, *install.split()[2:])
+        lab.wait_for_team()
+        assert lab.sh("one", f"exec 2>&1; {submit}").stdout == block_of("slurm.md", "sbatch: warning")
+        prints(watch, "             JOBID")
+        until("the first item's output", lambda: (lab.homes / "one/logs/fit-1_1.out").read_text() == "fitting model 1\n")
+        prints(cancel, "JobID")
+        lab.run(*remove.split()[1:])
+        lab.sh("one", "squeue", code=127)

@@ -1,0 +1,166 @@
+"""Slurm's commands, as the members of a team use them. The module `slurm` has the tests of options and formats."""
+import os
+import re
+
+import pytest
+from harness import Cluster, until
+from installed import Machine
+from slurm_support import lines_of, sbatch, slurm_lab, wait_for_lines
+from team import needs_machines, own_cgroups
+
+pytestmark = [needs_machines, pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="needs two cores")]
+
+COMMANDS = ["sacct", "sbatch", "scancel", "scontrol", "sinfo", "squeue", "srun"]
+GATE = "until [ -e go ]; do sleep 0.1; done"
+
+
+@pytest.fixture(scope="module")
+def machine():
+    with slurm_lab(has_gpus=True) as found:
+        yield found
+
+
+@pytest.fixture
+def lab(machine):
+    yield machine
+    for user in ("one", "two"):
+        machine.sh(user, "scancel --me")
+    wait_for_lines(machine, "squeue -h")
+    machine.sh("one", "rm -rf ./*")
+
+
+def read(lab, name):
+    path = lab.homes / "one" / name
+    return path.read_text() if path.exists() else ""
+
+
+def wait_for_states(lab, jobs, *rows):
+    wait_for_lines(lab, f"sacct -nXP -j {jobs} -o JobID,State,ExitCode", *rows)
+
+
+def test_a_script_from_another_site_runs_as_it_was_submitted(lab):
+    script = """#!/bin/bash
+#SBATCH -J fit -p skylake -A proj7 --mail-type=END  # remark
+#SBATCH -N1 -n2 --mem=200M -t 1-0 -a 3,7 --gres=gpu:v100:1 -o logs/%x-%A_%2a.out
+echo $SLURM_ARRAY_JOB_ID $SLURM_JOB_ID $SLURM_CPUS_ON_NODE $CUDA_VISIBLE_DEVICES "$@"
+srun -l printenv SLURM_PROCID | sort
+exit $((SLURM_ARRAY_TASK_ID - 3))
+"""
+    done = lab.sh("one", "cat > fit.sh; sbatch --hold fit.sh '{}' 'a b'; echo 'exit 9' > fit.sh", given=script)
+    job = int(re.fullmatch(r"Submitted batch job (\d+)\n", done.stdout)[1])
+    (warning,) = done.stderr.splitlines()
+    assert all(word in warning for word in ("skylake", "proj7", "--mail-type", "v100"))
+    lab.run("systemctl", "restart", "nomad-lite")
+    lab.wait_for_team()
+    assert lines_of(lab, "squeue -h -o '%i %j %r %l'") == [f"{job}_[3,7] fit JobHeldUser 1-00:00:00"]
+    lab.sh("one", f"scontrol release {job}")
+    wait_for_states(lab, job, f"{job}_3|COMPLETED|0:0", f"{job}_7|FAILED|4:0")
+    assert read(lab, f"logs/fit-{job}_07.out") == f"{job} {job + 1} 2 0 {{}} a b\n0: 0\n1: 1\n"
+
+
+def test_each_way_to_ask_for_a_gpu_gives_one(lab):
+    for flag in ("--gres=gpu:test_9000:1", "--gpus=1", "--gpus-per-node=1", "-n1 --gpus-per-task=1"):
+        done = lab.sh("one", f"sbatch -QW -o gpu {flag} --wrap 'echo $CUDA_VISIBLE_DEVICES $SLURM_GPUS_ON_NODE'")
+        assert (done.stderr, read(lab, "gpu")) == ("", "0 1\n")
+
+
+def test_what_cannot_run_is_refused_by_name_and_not_queued(lab):
+    before = len(lab.get("/v1/jobs?namespace=*"))
+    for flags, part in {"-N2": "gang", "--memry=1G": "--memry", "--mem=900T": "--mem", "-c 9999": "9999 cores", "-G3": "3 GPUs", "-D missing": "missing",
+                        "-d afterok:999999": "999999", "-w elsewhere": "--nodelist"}.items():
+        done = lab.sh("one", f"sbatch {flags} --wrap true", code=1)
+        assert done.stdout == "" and done.stderr.startswith("sbatch: error: ") and part in done.stderr, done.stderr
+    assert "%Y" in lab.sh("one", "squeue -o %Y", code=1).stderr
+    lab.sh("other", "sbatch --wrap true", code=1)
+    assert len(lab.get("/v1/jobs?namespace=*")) == before
+
+
+def test_dependencies_follow_a_cancelled_item(lab):
+    array = sbatch(lab, f"-a 1-3%1 --wrap '{GATE}'")
+    after = {kind: sbatch(lab, f"-d {kind}:{array} --wrap true") for kind in ("afterok", "afterany", "afternotok")}
+    wait_for_lines(lab, f"squeue -h -j {array},{after['afterok']} -o '%i %t %r'",
+                   f"{array}_1 R None", f"{array}_[2-3%1] PD JobArrayTaskLimit", f"{after['afterok']} PD Dependency")
+    lab.sh("one", f"scancel {array}_2; touch go")
+    wait_for_states(lab, array, f"{array}_1|COMPLETED|0:0", f"{array}_2|CANCELLED|0:0", f"{array}_3|COMPLETED|0:0")
+    wait_for_states(lab, ",".join(after.values()), *(f"{job}|{'CANCELLED' if kind == 'afterok' else 'COMPLETED'}|0:0" for kind, job in after.items()))
+
+
+def test_a_step_saves_its_state_on_a_signal_and_requeues_its_job(lab):
+    script = """#!/bin/bash
+echo $SLURM_JOB_ID ${SLURM_RESTART_COUNT:-first} >> starts
+[ -n "$SLURM_RESTART_COUNT" ] || srun bash -c 'trap "scontrol requeue $SLURM_JOB_ID" USR2; echo > ready; while :; do sleep 0.1; done'
+"""
+    job = sbatch(lab, "", given=script)
+    until("the step", lambda: read(lab, "ready"))
+    lab.sh("one", f"scancel --signal=USR2 {job}")
+    wait_for_states(lab, job, f"{job}|COMPLETED|0:0")
+    assert read(lab, "starts") == f"{job} first\n{job} 1\n"
+
+
+def test_exclusive_steps_take_turns(lab):
+    step = "mkdir busy && sleep 0.3 && rmdir busy && echo $SLURM_STEP_ID >> steps"
+    lab.sh("one", "sbatch -W", given=f"#!/bin/sh\nfor n in 1 2 3; do srun --exclusive sh -c '{step}' & done; wait")
+    assert sorted(read(lab, "steps").split()) == ["0", "1", "2"]
+
+
+def test_srun_outside_a_job_passes_on_streams_and_the_exit_code(lab):
+    done = lab.sh("one", "srun sh -c 'cat; echo $SLURM_JOB_ID >&2; exit 5'", given="in\n", code=5)
+    job = re.search(r"^\d+$", done.stderr, re.M)[0]
+    assert done.stdout == "in\n"
+    wait_for_states(lab, job, f"{job}|FAILED|5:0")
+    assert sorted(lines_of(lab, "srun -n2 printenv SLURM_PROCID")) == ["0", "1"]
+
+
+def test_members_see_only_the_queue_of_each_other(lab):
+    flags = "-J secret-name --comment secret-comment -A secret-account -o secret-file -D secret-directory"
+    lab.sh("one", "mkdir secret-directory")
+    job = sbatch(lab, f"{flags} --wrap ': secret-script; sleep 1000'")
+    wait_for_lines(lab, "squeue -h -o '%i %u %t %C %N'", f"{job} one R 1 {lab.name}", user="two")
+    assert lab.sh("one", "squeue -o '%j %k %a %Z' -O Name,Comment,Account,WorkDir:,StdOut:").stdout.count("secret") >= 5
+    seen = lab.sh("two", "squeue -t all -O Name:,Comment:,Account:,WorkDir:,StdOut:,Command:; sacct -a -P -o JobName,Comment,Account,WorkDir; "
+                  f"scontrol show job; scontrol show job {job}; nomad-lite queue jobs -running", code=None)
+    assert "secret" not in seen.stdout + seen.stderr + lab.call("two", "GET", "/v1/submissions?namespace=*")[1]
+    for command in (f"scancel {job}", "scancel -u one", f"scontrol hold {job}", f"scontrol requeue {job}", f"sbatch -d afterany:{job} --wrap true"):
+        lab.sh("two", command, code=1)
+    assert lines_of(lab, "squeue -h -o %t") == ["R"]
+    # The script is not part of the job that an administrator reads.
+    (stub,) = [one for one in lab.get("/v1/jobs?namespace=*") if one["Status"] == "running"]
+    assert "secret-script" not in str(lab.get(f"/v1/job/{stub['ID']}?namespace=user.one"))
+    assert lab.run("squeue", "-h", "-o", "%j") == "secret-name\n"
+
+
+def test_the_commands_work_without_links_and_without_a_team(tmp_path):
+    with own_cgroups() as name, Cluster() as cluster:
+        agent = cluster.ready(client=f'cgroup_parent = "{name}.slice"\n')
+        assert agent.cli("slurm", "sbatch", "-W", "-D", str(tmp_path), "--wrap", "echo $SLURM_JOB_ID").stdout == "Submitted batch job 1\n"
+        assert (tmp_path / "slurm-1.out").read_text() == "1\n"
+        assert agent.cli("slurm", "sacct", "-nXP", "-o", "JobName,User,State").stdout == "wrap|root|COMPLETED\n"
+
+
+def test_install_links_the_commands_unless_slurm_has_them():
+    with Cluster() as cluster:
+        machine = Machine(cluster, "plain")
+        links = machine.root / "usr/local/bin"
+
+        def linked():
+            return sorted(path.name for path in links.glob("s*") if path.is_symlink())
+
+        for place in ("usr/bin/sbatch", "usr/local/bin/srun", "opt/slurm/bin/sinfo"):
+            real = machine.root / place
+            real.parent.mkdir(parents=True, exist_ok=True)
+            real.write_text("Slurm")
+            done = machine.cli("install", "-slurm", check=False)
+            assert done.returncode == 1 and str(real) in done.stderr
+            assert real.read_text() == "Slurm" and linked() == [] and not (links / "nomad-lite").exists()
+            real.unlink()
+        machine.cli("install", "-slurm")
+        machine.cli("install")
+        assert linked() == COMMANDS and "nomad-lite" in machine.run(links / "squeue", "--version")
+        machine.cli("install", "-slurm=false")
+        assert linked() == []
+        machine.cli("install", "-slurm")
+        (links / "srun").unlink()
+        (links / "srun").write_text("Slurm")
+        machine.cli("install")
+        machine.cli("uninstall")
+        assert linked() == [] and (links / "srun").read_text() == "Slurm"
