@@ -67,6 +67,8 @@ def test_a_team_is_opt_in_and_waits_for_the_upgrade_to_be_final():
         assert "install -users" in first.here("one", "true", code=1).stderr
         assert first.cli("job", "submit", "-wait", "id -un; test ! -e /var/lib/home").stdout == "nobody\n"
         assert "-finalize" in first.installed_cli("install", "-users", "lab", code=1)
+        assert "-finalize" in first.refused("job", "stop", "-item", "a", "service")
+        assert "-finalize" in first.refused("job", "submit", "-after", "service", "true")
 
         until("the finalization", lambda: first.cli("cluster", "upgrade", "-finalize", check=False).returncode == 0)
         second.run(old, *first.invite())
