@@ -6,6 +6,8 @@
 #include "slurm/file_pattern.h"
 #include "slurm/reports.h"
 
+#include <algorithm>
+
 namespace nl::slurm::testing {
 
 /// It is 2027-01-15T09:00:00 in a zone one hour east of UTC.
