@@ -111,7 +111,7 @@ Result<void> ItemWatcher::explain_wait(Doc items) {
     }
     if (const std::string reason = items["Reason"].text(); !reason.empty()) {
         if (std::exchange(reported_, reason) != reason) {
-            report_(fmt::format("{} has not started: {}.", job_, reason));
+            report_(fmt::format("{}: {}.", job_, reason));
         }
         return {};
     }

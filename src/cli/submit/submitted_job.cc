@@ -249,7 +249,7 @@ private:
         if (reason.empty() || items["Status"].text() != "stopped") {
             return false;
         }
-        context_.error("{} did not start: {}.", id_, reason);
+        context_.error("{}: {}.", id_, reason);
         note("To run it once that is repaired:\n  " + next_.resume(""));
         return true;
     }
