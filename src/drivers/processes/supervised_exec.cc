@@ -18,6 +18,8 @@ namespace nl::drivers {
 namespace {
 
 constexpr std::size_t kReadBytes = 32 * 1024;
+/// Enough to empty a pipe of the largest size, and a terminal, whose reads are smaller.
+constexpr int kRoundsForPendingOutput = 64;
 /// What ^D is to a terminal: the way its reader sees an end.
 constexpr char kEndOfTransmission = 4;
 
@@ -256,6 +258,7 @@ void SupervisedExec::run() {
     sigaddset(&pipe, SIGPIPE);
     pthread_sigmask(SIG_BLOCK, &pipe, nullptr);
     std::int64_t drain_until = 0;
+    int rounds_since_exit = 0;
     while (true) {
         bool wants_write = false;
         bool has_exit = false;
@@ -287,11 +290,16 @@ void SupervisedExec::run() {
             std::uint64_t count = 0;
             static_cast<void>(::read(wake_, &count, sizeof count) == sizeof count);
         }
+        const std::int64_t read_at = steady_ms();
         if (waits[1].revents != 0) {
             read_some(out_, client::ExecOutput::Stdout);
         }
         if (waits[2].revents != 0) {
             read_some(err_, client::ExecOutput::Stderr);
+        }
+        // A slow client must not cut off what the program wrote before it ended.
+        if (has_exit && ++rounds_since_exit <= kRoundsForPendingOutput) {
+            drain_until += steady_ms() - read_at;
         }
         if (waits[3].revents != 0) {
             write_some();
