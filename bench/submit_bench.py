@@ -2,11 +2,12 @@
 """Measures `job submit`, and the same work with Slurm, GNU parallel and HyperQueue. Needs root, and for the peers Debian's slurmctld, slurmd,
 slurm-client and parallel, and the Python package hyperqueue.
 
-usage: submit_bench.py PROGRAM [--systems here,raw_exec,exec,slurm,parallel,hyperqueue,xargs] [--sizes 100,10000] [--samples 5] [--disk]
+usage: submit_bench.py PROGRAM [--systems here,member,raw_exec,exec,slurm,parallel,hyperqueue,xargs] [--sizes 100,10000] [--samples 5] [--disk]
 
 PROGRAM is the path of nomad-lite. `raw_exec` runs it without isolation, like the peers, and `exec` with its default driver. Each sample gets
 a new server and a new node with the same number of slots, in private namespaces and on tmpfs, and prints one JSON line. Every item is `true`,
-unless --busy is given. Each item of `here` reserves a core, so it has at most as many slots as there are cores.
+unless --busy is given. `here` passes no limits, as the tutorial's users do, so it runs one item on each core. That is also the default
+number of slots of the others. `member` runs the same command as a member of a team, on an installed machine with one agent, TLS and ACLs.
 
 Fields:
   single_ms                 the median time of `job submit -wait true` or `srun true`
@@ -14,7 +15,7 @@ Fields:
   server_cpu_ms_per_item    the server's CPU time during that command
   cpu_ms_per_item           that of all processes, including the command and the items, but no kernel threads
   server_kb_per_item        the growth of the server's resident memory during that command
-  written_mb                what those processes wrote to files, with --disk
+  written_kb_per_item       what those processes wrote to files, with --disk
   bytes_per_record          what the server's memory has grown by for each further item, once the arrays are garbage-collected. The
                             allocator's slack counts too, so it is an upper bound that needs thousands of items. It includes the input.
 """
@@ -34,7 +35,7 @@ from pathlib import Path
 from queue_bench import SLOT_MB, Json, Nomad, Slurm, now, require
 
 ADDRESS = "http://127.0.0.1:5000"
-SYSTEMS = ("here", "raw_exec", "exec", "slurm", "parallel", "hyperqueue", "xargs")
+SYSTEMS = ("here", "member", "raw_exec", "exec", "slurm", "parallel", "hyperqueue", "xargs")
 # It ends once it has used 0.1 s of CPU time.
 BUSY = ["perl", "-MTime::HiRes=clock", "-e", "1 while clock() < 0.1"]
 # jemalloc returns unused pages at once, so that resident memory shows what is in use.
@@ -72,7 +73,7 @@ def usage() -> tuple[float, int]:
 def array_cost(size: int, *command: str) -> Json:
     before, seconds, after = usage(), timed(*command), usage()
     cpu, written = after[0] - before[0], after[1] - before[1]
-    return {"items_per_second": round(size / seconds, 1), "cpu_ms_per_item": round(1000 * cpu / size, 2), "written_mb": round(written / 1e6)}
+    return {"items_per_second": round(size / seconds, 1), "cpu_ms_per_item": round(1000 * cpu / size, 2), "written_kb_per_item": round(written / 1e3 / size, 1)}
 
 
 def bytes_per_record(system: Nomad, array: list[str], size: int) -> int:
@@ -98,6 +99,18 @@ def bytes_per_record(system: Nomad, array: list[str], size: int) -> int:
     return round((collected_kb() - before) * 1024 / size)
 
 
+def measure_member(program: str, folder: Path, size: int, item: list[str]) -> Json:
+    os.environ["NOMAD_LITE"] = program
+    tempfile.tempdir = str(folder)
+    sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests" / "e2e"))
+    # The module reads the variable.
+    from team import team_machines  # type: ignore[import-not-found]  # noqa: PLC0415
+
+    with team_machines() as (machine,):
+        machine.sh("one", f"mkdir inputs; cd inputs; seq {size} | xargs touch; nomad-lite job submit -here -wait true")
+        return array_cost(size, *machine.login("one", f"cd inputs; nomad-lite job submit -here -wait -each '*' -- {shlex.join(item)} {{}}"))
+
+
 def measure(options: argparse.Namespace, folder: Path, name: str, size: int) -> Json:
     inputs = folder / "inputs"
     inputs.mkdir()
@@ -107,6 +120,8 @@ def measure(options: argparse.Namespace, folder: Path, name: str, size: int) -> 
     os.environ["BALLAST"] = os.urandom(options.environment * 500).hex()
     item = BUSY if options.busy else ["/bin/true"]
     line = shlex.join(BUSY) if options.busy else "true"
+    if name == "member":
+        return measure_member(options.program, folder, size, item)
     if name == "xargs":
         return array_cost(size, "sh", "-c", f"ls | xargs -n 1 -P {options.slots} {shlex.join(item)}")
     if name == "parallel":
@@ -126,13 +141,14 @@ def measure(options: argparse.Namespace, folder: Path, name: str, size: int) -> 
         if options.memory:
             os.environ["MALLOC_CONF"] = EAGER_ALLOCATOR
         system = Nomad(options.program, folder, "dispatch", options.slots)
-        mode = ["-here"] if name == "here" else ["-driver", name, "-disk", "110"]
-        submit = [options.program, "job", "submit", "-address", ADDRESS, "-wait", *mode, "-memory", str(SLOT_MB)]
+        is_here = name == "here"
+        mode = ["-here"] if is_here else ["-driver", name, "-disk", "110", "-memory", str(SLOT_MB)]
+        submit = [options.program, "job", "submit", "-address", ADDRESS, "-wait", *mode]
         single = [*submit, "true"]
         # Before that flag existed, memory alone limited the items.
-        has_limit = "-max-parallel" in subprocess.getoutput(shlex.join([options.program, "job", "submit", "-help"]))
+        has_limit = not is_here and "-max-parallel" in subprocess.getoutput(shlex.join([options.program, "job", "submit", "-help"]))
         array = [*submit, *["-max-parallel", str(options.slots)] * has_limit, *["-upload", "."] * bool(options.upload), "-each", "*"]
-        array += [*item, "{}"] if name == "here" else [line]
+        array += [*item, "{}"] if is_here else [line]
         if options.memory:
             return {"bytes_per_record": bytes_per_record(system, array, size)}
     timed(*single)
@@ -154,7 +170,7 @@ def main() -> int:
     parser.add_argument("--samples", type=int, default=1, help="how often the systems take turns")
     parser.add_argument("--busy", action="store_true", help="each item computes for 0.1 s")
     parser.add_argument("--environment", type=int, default=0, metavar="KB", help="add a variable of this size")
-    parser.add_argument("--slots", type=int, default=8)
+    parser.add_argument("--slots", type=int, default=len(os.sched_getaffinity(0)))
     parser.add_argument("--upload", type=float, default=0, metavar="MB", help="upload the inputs, which are random and have this size together")
     parser.add_argument("--disk", action="store_true", help="use the temporary directory instead of tmpfs")
     parser.add_argument("--memory", action="store_true", help="measure only bytes_per_record, whose allocator setting costs time")
