@@ -5,6 +5,7 @@
 #include "client/one_writer.h"
 #include "model/allocation/instance_data.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitter.h"
 #include "protocol/node_session.h"
 #include "protocol/node_watches.h"
 
@@ -75,7 +76,8 @@ RunnerContext Node::context(Effects& out) {
         servers_heard_,
         out,
         csi_.get(),
-        &template_steps_
+        &template_steps_,
+        &environments_
     };
 }
 
@@ -240,7 +242,7 @@ Effects Node::on(Event event, Now now) {
         out.send.push_back(std::move(frame));
     }
     if (session_ && registered_) {
-        if (auto batch = batcher_.take()) {
+        if (auto batch = batcher_.take(now.instant)) {
             protocol::NodeToServer frame;
             frame.statuses = std::move(*batch);
             out.send.push_back(std::move(frame));
@@ -274,7 +276,7 @@ Instant Node::next_deadline() const {
     Instant at = session_ ? heartbeat_due_ : Instant::max();
     at = std::min({at, disk_due_, disconnect_deadline(), csi_deadline()});
     if (session_ && registered_) {
-        at = std::min(at, contact_due_);
+        at = std::min({at, contact_due_, batcher_.deadline()});
     }
     if (!deferred_calls_.empty()) {
         at = std::min(at, deferred_calls_.front().until);
@@ -624,9 +626,16 @@ void Node::forget(const Uuid& id, Effects& out) {
 }
 
 void Node::report(const AllocRunner& r) {
+    // A short item then takes one entry of the servers' log instead of three.
+    constexpr Duration kItemProgressDelay = milliseconds(200);
     model::AllocStatus status = r.status();
     status.modify_time = now_.wall.unix_ns;
-    batcher_.add(std::move(status));
+    const model::TaskGroup* group = group_of(r.alloc());
+    const bool is_submitted_item = !r.alloc().run_item.is_null() && group != nullptr &&
+                                   !group->tasks.empty() &&
+                                   group->tasks.front().driver == model::kUserDriver;
+    const bool can_wait = is_submitted_item && !model::is_terminal(status.client_status);
+    batcher_.add(std::move(status), can_wait ? now_.instant + kItemProgressDelay : Instant{});
 }
 
 void Node::after(AllocRunner& r, Effects& out) {

@@ -259,6 +259,7 @@ private:
     std::optional<std::set<Uuid>> full_set_;
     Tickets tickets_;
     StatusBatcher batcher_;
+    RecentEnvironments environments_;
     /// Collected allocations whose last report is in the local state.
     std::set<Uuid> stored_reports_;
     ServiceBatcher services_;

@@ -4,6 +4,7 @@
 
 #include "base/rng.h"
 #include "client/effects.h"
+#include "client/recent_environments.h"
 #include "client/service_batcher.h"
 #include "client/tickets.h"
 #include "client/watches.h"
@@ -70,6 +71,8 @@ struct RunnerContext {
     /// The steps that the node's templates have taken since the node last reset this counter. Only
     /// allocations with templates use it.
     std::size_t* template_steps{};
+    /// Only tasks that run as their submitter use it.
+    RecentEnvironments* environments{};
 };
 
 }  // namespace nl::client

@@ -1,10 +1,11 @@
 #include "client/status_batcher.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace nl::client {
 
-void StatusBatcher::add(model::AllocStatus status) {
+void StatusBatcher::add(model::AllocStatus status, Instant due) {
     const Uuid id = status.alloc_id;
     // A runner reports after every change of its own records. What is on its way already would be
     // another write to the servers' log, and hold up the report after it.
@@ -15,11 +16,12 @@ void StatusBatcher::add(model::AllocStatus status) {
         }
         status.modify_time = time;
     }
+    due_ = pending_.empty() ? due : std::min(due_, due);
     pending_.insert_or_assign(id, std::move(status));
 }
 
-std::optional<protocol::StatusBatch> StatusBatcher::take() {
-    if (!in_flight_.empty() || pending_.empty()) {
+std::optional<protocol::StatusBatch> StatusBatcher::take(Instant now) {
+    if (!in_flight_.empty() || pending_.empty() || now < due_) {
         return std::nullopt;
     }
     protocol::StatusBatch batch;
@@ -41,6 +43,7 @@ void StatusBatcher::acknowledged(std::uint64_t sequence) {
 void StatusBatcher::session_lost() {
     // merge() keeps what is pending already: it is newer.
     pending_.merge(in_flight_);
+    due_ = {};
     in_flight_.clear();
 }
 

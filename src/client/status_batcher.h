@@ -4,6 +4,7 @@
 // in the next: batching comes from load, not from a clock. Invariant: what was added and not
 // acknowledged is either pending or in flight.
 
+#include "base/time.h"
 #include "base/uuid.h"
 #include "protocol/node_session.h"
 
@@ -15,9 +16,14 @@ namespace nl::client {
 
 class StatusBatcher {
 public:
-    void add(model::AllocStatus status);
+    /// Before `due`, the status leaves only together with another one.
+    void add(model::AllocStatus status, Instant due = {});
     /// The next batch, if none is in flight and there is something to say.
-    std::optional<protocol::StatusBatch> take();
+    std::optional<protocol::StatusBatch> take(Instant now = {});
+    /// Returns when take() has a batch, unless an acknowledgement must come first.
+    Instant deadline() const {
+        return in_flight_.empty() && !pending_.empty() ? due_ : Instant::max();
+    }
     void acknowledged(std::uint64_t sequence);
     /// The session ended: what was in flight may not have arrived.
     void session_lost();
@@ -29,6 +35,8 @@ private:
     std::map<Uuid, model::AllocStatus> pending_;
     std::map<Uuid, model::AllocStatus> in_flight_;
     std::uint64_t sequence_ = 0;
+    /// The earliest time at which one of `pending_` is due.
+    Instant due_{};
 };
 
 }  // namespace nl::client

@@ -35,6 +35,24 @@ TEST(StatusBatcher, WhatWasOnItsWayIsSentAgainOnTheNextSession) {
     EXPECT_EQ(again->statuses.size(), 1U);
 }
 
+TEST(StatusBatcher, ADeferredStatusIsReplacedOrSentAtItsTime) {
+    const Instant due = Instant{} + seconds(1);
+    StatusBatcher batcher;
+    batcher.add(status(model::AllocClientStatus::Pending, 1), due);
+    batcher.add(status(model::AllocClientStatus::Running, 2), due + seconds(1));
+    EXPECT_FALSE(batcher.take());
+    EXPECT_EQ(batcher.deadline(), due);
+    const auto running = batcher.take(due);
+    ASSERT_TRUE(running);
+    batcher.acknowledged(running->sequence);
+    batcher.add(status(model::AllocClientStatus::Running, 3), due + seconds(1));
+    batcher.add(status(model::AllocClientStatus::Complete, 4));
+    const auto complete = batcher.take(due);
+    ASSERT_TRUE(complete);
+    EXPECT_EQ(complete->statuses.at(0).client_status, model::AllocClientStatus::Complete);
+    EXPECT_EQ(batcher.deadline(), Instant::max());
+}
+
 TEST(StatusBatcher, GoingBackToAnEarlierStateIsTold) {
     StatusBatcher batcher;
     batcher.add(status(model::AllocClientStatus::Pending, 1));

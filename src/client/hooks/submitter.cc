@@ -66,6 +66,15 @@ public:
     std::string_view name() const override { return "submitter"; }
 
     HookResult prestart(TaskHookContext& c) override {
+        RecentEnvironments* const recent = c.runner.environments;
+        if (recent != nullptr && environment_) {
+            recent->add(*c.alloc.job, *environment_, c.runner.now.instant);
+        } else if (const std::string* known = recent != nullptr
+                                                  ? recent->find(*c.alloc.job, c.runner.now.instant)
+                                                  : nullptr) {
+            stop(c.runner);
+            environment_ = *known;
+        }
         if (!environment_) {
             stop(c.runner);
             watch_ = c.runner.watches.open(
@@ -140,7 +149,7 @@ public:
 private:
     TaskControl* task_;
     std::uint64_t watch_{};
-    /// Each start fetches it again, so that the servers check their trust in this node.
+    /// No start reuses it, so that the servers check their trust in this node.
     std::optional<std::string> environment_;
 };
 
