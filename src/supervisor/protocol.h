@@ -214,6 +214,8 @@ struct SpawnSpec {
     std::int64_t kill_signal{};
     /// The guardian keeps this spec in memory while the task runs (kKeptSpecName).
     bool is_kept{};
+    /// A stream gets its first log file only with its first output.
+    bool has_lazy_logs{};
 
     std::string encode() const {
         FieldWriter w;
@@ -246,6 +248,7 @@ struct SpawnSpec {
         w.number(67, kill_timeout_ns);
         w.number(68, kill_signal);
         w.number(69, is_kept ? 1 : 0);
+        w.number(70, has_lazy_logs ? 1 : 0);
         return w.out();
     }
     static std::optional<SpawnSpec> decode(std::string_view payload) {
@@ -339,6 +342,9 @@ struct SpawnSpec {
                     break;
                 case 69:
                     s.is_kept = r.number() != 0;
+                    break;
+                case 70:
+                    s.has_lazy_logs = r.number() != 0;
                     break;
                 default:
                     break;

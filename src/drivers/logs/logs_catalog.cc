@@ -66,6 +66,13 @@ void move_logs(
     }
 }
 
+bool has_log_files(const std::string& root, const std::vector<std::string>& tasks) {
+    const io::UniqueFd dir(
+        ::open((root + "/alloc/logs").c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+    );
+    return !dir || !log_files(dir.get(), tasks).empty();
+}
+
 std::int64_t bytes_in(const std::string& kept, const std::vector<std::string>& tasks) {
     std::int64_t bytes = 0;
     for (const char* directory : {"/alloc/logs", "/.unsent"}) {
@@ -145,7 +152,8 @@ void LogCatalog::begin(protocol::KeptLogs about) {
 void LogCatalog::leave(const Uuid& alloc) const {
     const std::lock_guard lock(mutex_);
     const auto found = live_.find(alloc);
-    if (found == live_.end()) {
+    // A directory that has no log file by now gets none, so nothing will need the metadata.
+    if (found == live_.end() || !has_log_files(live_path(alloc), found->second.tasks)) {
         return;
     }
     // The file is not synced, because it needs to survive only an agent crash, not power loss.

@@ -5,6 +5,7 @@
 #include "drivers/builtin/raw_exec.h"
 #include "drivers/config.h"
 #include "drivers/driver_setup.h"
+#include "drivers/logs/logs_files.h"
 #include "drivers/oci/shim.h"
 #include "drivers/processes/command.h"
 #include "drivers/programs/launcher.h"
@@ -16,10 +17,12 @@
 #include "drivers/workers.h"
 #include "io/directory_identity.h"
 #include "io/files.h"
+#include "io/unique_fd.h"
 #include "model/runs/signal_target.h"
 #include "model/runs/submitter.h"
 #include "model/runs/submitter_notes.h"
 
+#include <fcntl.h>
 #include <mntent.h>
 #include <unistd.h>
 
@@ -157,16 +160,23 @@ private:
 
     /// Returns the size of all attempts' standard output, unless rotation has deleted its start.
     std::optional<std::int64_t> logged_stdout_bytes(const client::TaskId& id) const {
-        std::optional<std::int64_t> total;
-        struct stat file{};
-        for (int number = 0;; ++number) {
-            const std::string path =
-                fmt::format("{}/{}/alloc/logs/{}.stdout.{}", alloc_dir_, id.alloc, id.task, number);
-            if (::lstat(path.c_str(), &file) != 0) {
-                return total;
-            }
-            total = total.value_or(0) + file.st_size;
+        const std::string path = fmt::format("{}/{}/alloc/logs", alloc_dir_, id.alloc);
+        const io::UniqueFd logs(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+        if (!logs) {
+            return std::nullopt;
         }
+        std::int64_t total = 0;
+        std::int64_t next = 0;
+        for (const LogFile& file : log_files(logs.get(), {id.task})) {
+            if (file.stream != id.task + ".stdout") {
+                continue;
+            }
+            if (file.number != next++) {
+                return std::nullopt;
+            }
+            total += file.size;
+        }
+        return total;
     }
 
     /// After a reboot, an attempt continues the log of the one that was interrupted.
@@ -236,6 +246,7 @@ private:
         limits.apply(task, spec);
         weights_.apply(task, spec);
         set_log_files(task, spec);
+        spec.has_lazy_logs = true;
         NL_TRY_VOID(add_submitter_variables(config.environment, limits.variables(task), spec));
         config.args.insert(config.args.begin(), config.shell.begin(), config.shell.end());
         NL_TRY_VOID(set_command("launch", config.args, spec));

@@ -329,7 +329,11 @@ bool Server::open_logs(Task& task, const SpawnSpec& spec) {
     }
     const auto open_stream = [&](LogStream& stream, const char* ending, const std::string& prefix) {
         return stream.open(
-            fifo_path(task.serial, ending), prefix, spec.log_max_files, spec.log_max_bytes
+            fifo_path(task.serial, ending),
+            prefix,
+            spec.log_max_files,
+            spec.log_max_bytes,
+            spec.has_lazy_logs
         );
     };
     return open_stream(task.out, ".out", spec.stdout_prefix) &&

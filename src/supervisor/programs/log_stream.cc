@@ -69,7 +69,11 @@ LogStream::~LogStream() {
 }
 
 bool LogStream::open(
-    std::string fifo, std::string prefix, std::int64_t max_files, std::int64_t max_bytes
+    std::string fifo,
+    std::string prefix,
+    std::int64_t max_files,
+    std::int64_t max_bytes,
+    bool is_lazy
 ) {
     fifo_ = std::move(fifo);
     prefix_ = std::move(prefix);
@@ -84,7 +88,7 @@ bool LogStream::open(
     fifo_fd_ = ::open(fifo_.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC);
     const std::int64_t highest = highest_index(prefix_);
     index_ = highest < 0 ? 0 : highest;
-    return fifo_fd_ >= 0 && open_file();
+    return fifo_fd_ >= 0 && (is_lazy || open_file());
 }
 
 int LogStream::open_task_end() const {

@@ -23,8 +23,14 @@ public:
     ~LogStream();
 
     /// Makes the FIFO and the first file if they are missing. False (with errno) on failure. An
-    /// empty prefix throws output away.
-    bool open(std::string fifo, std::string prefix, std::int64_t max_files, std::int64_t max_bytes);
+    /// empty prefix throws output away. If `is_lazy`, the file waits for the first output.
+    bool open(
+        std::string fifo,
+        std::string prefix,
+        std::int64_t max_files,
+        std::int64_t max_bytes,
+        bool is_lazy = false
+    );
     /// A descriptor for the task to write to, of its own file description; -1 on failure.
     int open_task_end() const;
     int fd() const { return fifo_fd_; }
