@@ -69,6 +69,9 @@ public:
                 // Its health is judged again, so a drain cannot count on it meanwhile.
                 disrupted_[name] += group.in_deployment && alloc->healthy.value_or(false) ? 1 : 0;
             }
+            if (group.unlisted > 0) {
+                untried.emplace_back(name, static_cast<std::int64_t>(group.unlisted));
+            }
             std::int64_t left = std::ssize(group.place);
             for (const PlaceRequest& request : group.place) {
                 --left;

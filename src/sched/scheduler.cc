@@ -5,6 +5,7 @@
 #include "sched/assemble.h"
 #include "sched/place/items_per_core.h"
 #include "sched/place/placer.h"
+#include "sched/place/submitter_items.h"
 #include "sched/placements.h"
 #include "sched/rebalance.h"
 #include "sched/reconcile/gang.h"
@@ -200,7 +201,8 @@ CountPass run_count_pass(
          .reused_items = [&](std::string_view group, const model::RunStep* step
                          ) { return state::reused_items(in.snapshot.tables(), *job, group, step); },
          .settled_items = settled,
-         .max_parallel = is_array ? default_item_limit(in.snapshot, *job, allocs) : 0}
+         .max_parallel = is_array ? default_item_limit(in.snapshot, *job, allocs) : 0,
+         .capacity = is_array ? item_capacity(in.snapshot, job->task_groups[0]) : 0}
     );
     if (const auto older = older_versions_placed(changes, job.get()); !older.empty()) {
         placer.emplace(in, *job, rng, older);

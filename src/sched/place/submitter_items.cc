@@ -36,6 +36,28 @@ bool runs_as_submitter(const model::TaskGroup& group) {
     return !group.tasks.empty() && group.tasks.front().driver == model::kUserDriver;
 }
 
+std::size_t item_capacity(const state::Snapshot& snapshot, const model::TaskGroup& group) {
+    if (!runs_as_submitter(group) || !group.tasks[0].resources ||
+        group.tasks[0].resources->cores < 1) {
+        return 0;
+    }
+    const std::int64_t fraction = group.tasks[0].resources->millicores;
+    const std::int64_t items_per_core = fraction > 0 ? model::kMillicoresPerCore / fraction : 1;
+    std::int64_t total = 0;
+    for (const model::Node& node : snapshot.nodes()) {
+        if (node.node_resources && node.node_resources->cpu) {
+            const auto& cpu = *node.node_resources->cpu;
+            total +=
+                items_per_core *
+                std::max<std::int64_t>(cpu.total_cpu_cores, std::ssize(cpu.reservable_cpu_cores));
+        }
+        if (total >= group.count) {
+            return 0;
+        }
+    }
+    return static_cast<std::size_t>(total);
+}
+
 bool gives_item_cores(const state::Snapshot& snapshot, const model::Node& node) {
     return state::has_item_cores(snapshot) && node.attributes.contains(model::kItemCoresAttribute);
 }

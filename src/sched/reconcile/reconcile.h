@@ -155,6 +155,8 @@ struct GroupChanges {
     /// Null for a group that is no longer in the job.
     const model::TaskGroup* group{nullptr};
     std::vector<PlaceRequest> place;
+    /// How many more are missing, which cannot fit because of ReconcileInput::capacity.
+    std::size_t unlisted{0};
     std::vector<const ExistingAlloc*> in_place;
     model::DesiredUpdates counts;
     /// The group takes part in the deployment.
@@ -204,6 +206,8 @@ struct ReconcileInput {
     std::span<const std::uint32_t> settled_items{};
     /// Of a job with one group: unless it is 0, this replaces the group's `max_parallel`.
     std::int64_t max_parallel{};
+    /// Of a job with one group: unless it is 0, the empty nodes could hold no more instances.
+    std::size_t capacity{};
 };
 
 Changes reconcile(const ReconcileInput& input);

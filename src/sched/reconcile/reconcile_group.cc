@@ -265,7 +265,8 @@ bool Reconciler::place_vacant(GroupPass& pass, std::uint32_t index) {
 
 std::size_t Reconciler::place_missing(GroupPass& pass, std::size_t limit) {
     GroupChanges& changes = pass.changes;
-    changes.place.reserve(changes.place.size() + std::min(pass.places.vacant(), limit));
+    const std::size_t listed = in_.capacity > 0 ? std::min(limit, in_.capacity + 1) : limit;
+    changes.place.reserve(changes.place.size() + std::min(pass.places.vacant(), listed));
     const auto fill = [&](std::uint32_t index) {
         if (limit > 0 && pass.places.claim(index) && place_vacant(pass, index)) {
             --limit;
@@ -277,6 +278,12 @@ std::size_t Reconciler::place_missing(GroupPass& pass, std::size_t limit) {
         }
     }
     for (std::uint32_t index = 0; limit > 0 && pass.places.vacant() > 0; ++index) {
+        // One request more than can fit finds the reason why the others wait.
+        if (in_.capacity > 0 && changes.place.size() > in_.capacity) {
+            changes.unlisted = std::min(limit, pass.places.vacant());
+            changes.counts.place += static_cast<decltype(changes.counts.place)>(changes.unlisted);
+            return limit - changes.unlisted;
+        }
         if (!pass.places.names.contains(index)) {
             fill(index);
         }
