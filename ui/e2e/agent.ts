@@ -225,6 +225,14 @@ ${more}
     return stdout + stderr;
   }
 
+  /** Submits a shell line for each input with `job submit -here`, in the agent's directory. Returns the job's ID. */
+  async submit(inputs: string[], line: string, ...flags: string[]): Promise<string> {
+    const env = { PATH: process.env.PATH, NOMAD_ADDR: this.#api };
+    writeFileSync(join(this.directory, 'inputs'), inputs.join('\n'));
+    const words = ['job', 'submit', '-here', '-each-line', 'inputs', ...flags, line];
+    return (await promisify(execFile)(BINARY, words, { env, cwd: this.directory })).stdout.trim();
+  }
+
   /** Runs a CLI command in a pseudo-terminal and returns its output. */
   async terminal(...words: string[]): Promise<string> {
     const env = { ...process.env, NOMAD_ADDR: this.#api, NOMAD_TOKEN: this.token };

@@ -1,9 +1,9 @@
 // Regenerates the screenshots in docs/images. Run it with `ui/check pictures`.
-import { rmSync, statSync } from 'node:fs';
+import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Overview } from '../src/data/types';
-import { Agent, closeBrowser, visit } from './agent';
+import { Agent, closeBrowser, until, visit } from './agent';
 import { openShop } from './shop';
 
 const BYTES_MAX = 150_000;
@@ -59,6 +59,40 @@ test('screenshots for the manual', async () => {
     await page.goto(`${agent.url}/ui/jobs/image-proxy@default`);
     for (const text of ['Full log', 'live']) await page.getByText(text, { exact: true }).waitFor();
     await picture('job');
+  } finally {
+    await closeBrowser();
+    await agent.stop();
+  }
+});
+
+const FIT = `import pathlib, sys, time
+source = pathlib.Path(sys.argv[1])
+print("fitting", source, flush=True)
+megabytes, seconds = map(int, source.read_text().split(","))
+model = b"x" * (megabytes << 20)
+time.sleep(seconds)
+`;
+
+test('the screenshot of an array', async () => {
+  const agent = await Agent.start();
+  try {
+    await agent.nodeReady();
+    // The tutorial's inputs are in `data`, which the agent has already created.
+    writeFileSync(join(agent.directory, 'fit.py'), FIT);
+    const faulty: Record<number, string> = { 1: '1,16', 25: '80,0' };
+    const inputs = Array.from({ length: 500 }, (_, at) => `data/${String(at + 1).padStart(3, '0')}.csv`);
+    for (const [at, name] of inputs.entries()) writeFileSync(join(agent.directory, name), faulty[at + 1] ?? '1,0');
+    const submit = () => agent.submit(inputs, 'python3 fit.py {}', '-memory', '64M', '-time', '15s');
+    const job = await until('the cluster to accept submissions', submit);
+    const { page } = await visit(`${agent.url}/ui/jobs/${job}@default`, {
+      viewport: { width: 1180, height: 700 },
+      colorScheme: 'light',
+    });
+    for (const text of ['Full log of data/001.csv', 'Full log of data/025.csv', 'live'])
+      await page.getByText(text).first().waitFor();
+    const path = join(import.meta.dirname, '../../docs/images/array.png');
+    await page.screenshot({ path });
+    expect(statSync(path).size).toBeLessThan(BYTES_MAX);
   } finally {
     await closeBrowser();
     await agent.stop();

@@ -51,9 +51,10 @@ test('the queue shows positions and charts, and a parent pauses and stops its ch
 test('an array plots its items against the request', async () => {
   const script = 'sleep 0.$NOMAD_ALLOC_INDEX';
   await agent.run(shellJob('array', { type: 'batch', script, count: 3, job: 'max_run_duration = "1m"' }));
-  await shots(agent, [['items', '/ui/jobs/array@default/items', '3 succeeded']]);
+  await shots(agent, [['items-plot', '/ui/jobs/array@default/items?view=plot', '3 succeeded']]);
   const { page, check } = await visit(`${agent.url}/ui/jobs/array@default/items`);
-  await page.getByText('3 items: 3 succeeded').waitFor();
+  await page.getByRole('button', { name: '3 succeeded' }).waitFor();
+  await page.getByRole('button', { name: 'Plot' }).click();
   await page.getByRole('img', { name: /^Finished items by run time/ }).waitFor();
   await page.getByText('time limit').waitFor();
   await check();

@@ -47,6 +47,7 @@ export interface Place {
 }
 
 export const JOB_TABS = [
+  'overview',
   'logs',
   'allocations',
   'versions',

@@ -1,4 +1,6 @@
 // Reads and controls workflow runs.
+
+import { opensOnItems } from '../logic/job_items';
 import type { Run, Step } from '../logic/runs/steps';
 import { ask } from '../parts/dialog';
 import { notify } from '../parts/notice';
@@ -30,14 +32,17 @@ const change = (job: Named, what: string, body: object = {}) =>
   });
 
 /** Reruns from a step, or all failed steps by default. The confirmation lists the affected steps. */
-export async function runAgain(job: Named, step?: Step | 'all', only = false): Promise<void> {
+export async function runAgain(job: Job, step?: Step | 'all', only = false): Promise<void> {
   const request = step === 'all' ? { All: true } : step ? { Steps: [step.Name], Only: only } : {};
   try {
     const { body } = await change(job, 'again', { ...request, DryRun: true });
     const kept = body.Kept?.length ? ` The results of ${body.Kept.join(', ')} are kept.` : '';
+    const items = `Runs ${step === 'all' ? 'every item' : 'the items that have not succeeded'} again.`;
     const reply = await ask({
-      title: !step ? 'Rerun the failed steps?' : `Run ${step === 'all' ? 'everything' : step.Name} again?`,
-      effect: `Runs ${(body.Steps ?? []).join(', ')}.${kept}`,
+      title: !step
+        ? `Rerun the failed ${opensOnItems(job) ? 'items' : 'steps'}?`
+        : `Run ${step === 'all' ? 'everything' : step.Name} again?`,
+      effect: opensOnItems(job) && typeof step !== 'object' ? items : `Runs ${(body.Steps ?? []).join(', ')}.${kept}`,
       action: 'Run again',
     });
     if (reply) {

@@ -1251,6 +1251,8 @@ export interface JobRun {
   Outcome: string;
   CPUTime: number;
   PeakMemoryBytes: number;
+  CoreSeconds: number;
+  GPUSeconds: number;
 }
 
 export interface JobScaleStatus {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type Item, plot } from './job_items';
+import { arrange, type Item, inputOf, plot, remainingMs } from './job_items';
 
 const item = (Outcome: string, seconds: number, PeakMemoryBytes: number): Item => ({
   Group: 'g',
@@ -27,4 +27,34 @@ test('the scales include the limits, and no success hides a failure', () => {
 
 test('an item beyond its request widens the scale', () => {
   expect(plot([item('succeeded', 2, 400)], 0, 100)).toMatchObject({ topMs: 2000, topBytes: 400 });
+});
+
+test('failures come first, with the most frequent reason at the top', () => {
+  const exited = (ExitCode: number) => ({ ...item('failed', 1, 0), ExitCode });
+  const outcomes = ['succeeded', 'waiting', 'timed out', 'cancelled', 'running'].map((one) => item(one, 1, 0));
+  const all = [...outcomes, exited(3), exited(1), exited(3), { ...exited(139), Signal: 11 }];
+  const { list, failures, kinds } = arrange(all.map((one, Index) => ({ ...one, Index })));
+  expect(list.map((one) => one.Index)).toEqual([5, 7, 2, 6, 8, 4, 3, 1, 0]);
+  expect(failures.map((one) => one.name)).toEqual(['exit code 3', 'timed out', 'exit code 1', 'killed by signal 11']);
+  expect(kinds.map((one) => `${one.items.length} ${one.name}`).join()).toBe(
+    '5 failed,1 running,1 cancelled,1 waiting,1 succeeded',
+  );
+});
+
+test('the time remaining follows the pace of the items that this run has finished', () => {
+  const left = (Items: Item[], Waiting: number, Running: number) =>
+    remainingMs({ Status: 'running', Total: 0, Succeeded: 0, Failed: 0, Waiting, Running, Items });
+  const pair = [item('succeeded', 10, 0), item('failed', 10, 0)];
+  const ignored = [{ ...item('succeeded', 9000, 0), Reused: true }, item('cancelled', 1, 0)];
+  expect(left([...pair, ...ignored], 5, 2)).toBe(30_000);
+  expect(left(ignored, 5, 2)).toBeUndefined();
+  expect(left(pair, 0, 0)).toBeUndefined();
+});
+
+test("an allocation's name gives its input", () => {
+  expect([inputOf(['a', 7], 'x[0].run[1]'), inputOf(['a'], 'x.run[1]'), inputOf(null, 'x.run[0]')]).toEqual([
+    '7',
+    '',
+    '',
+  ]);
 });

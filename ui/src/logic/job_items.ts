@@ -1,4 +1,6 @@
-// The items of a batch job, and the scales of their plot.
+// The items of a batch job: their order, their counts, the time remaining, and the scales of their plot.
+import type { Job } from '../data/types';
+import type { Tone } from './status';
 
 /** An entry in the response of `job/ID/items`. Times are in nanoseconds. */
 export interface Item {
@@ -7,6 +9,9 @@ export interface Item {
   Input: string;
   Outcome: string;
   ExitCode: number | null;
+  Signal?: number;
+  /** True if a running item has been told to stop. */
+  Stopping?: boolean;
   AllocID: string;
   Reused: boolean;
   StartTime: number;
@@ -16,6 +21,9 @@ export interface Item {
 }
 
 export interface Items {
+  Status: string;
+  /** Why no item has started, such as a dependency or a hold. */
+  Reason?: string;
   Total: number;
   Waiting: number;
   Running: number;
@@ -39,6 +47,85 @@ export const nameOf = (item: Item): string => item.Input || `${item.Group}[${ite
 /** Returns the run time in milliseconds, or undefined unless the item has run and ended. */
 export const tookMs = (item: Item): number | undefined =>
   item.StartTime > 0 && item.EndTime > 0 ? (item.EndTime - item.StartTime) / 1e6 : undefined;
+
+export const isArray = (job: Job): boolean =>
+  job.Type === 'batch' &&
+  !job.Periodic &&
+  (!job.ParameterizedJob || !!job.Dispatched) &&
+  (job.TaskGroups ?? []).some((one) => one.Count > 1 || !!one.Each);
+
+/** A workflow of several steps opens on its graph instead. */
+export const opensOnItems = (job: Job): boolean => isArray(job) && job.TaskGroups?.length === 1;
+
+/** Returns the input of the allocation with this name, such as "fit.run[11]", or "". */
+export function inputOf(each: unknown, allocName: string): string {
+  const input: unknown = Array.isArray(each) ? each[Number(allocName.match(/\[(\d+)\]$/)?.[1])] : undefined;
+  return typeof input === 'string' || typeof input === 'number' ? String(input) : '';
+}
+
+/** The kinds of items, in the order of the list. */
+const KINDS: [name: string, tone: Tone][] = [
+  ['failed', 'bad'],
+  ['lost', 'wait'],
+  ['running', 'busy'],
+  ['cancelled', 'off'],
+  ['stopped', 'off'],
+  ['waiting', 'wait'],
+  ['succeeded', 'good'],
+];
+const RANKS = new Map(KINDS.map(([name], at) => [name, at]));
+
+export const kindOf = (item: Item): string => (hasFailed(item) ? 'failed' : item.Outcome);
+export const rankOf = (item: Item): number => RANKS.get(kindOf(item)) ?? KINDS.length;
+export const toneOf = (item: Item): Tone => KINDS[rankOf(item)]?.[1] ?? 'off';
+
+/** Returns why an item has failed, or "". */
+export function reasonOf(item: Item): string {
+  if (item.Outcome !== 'failed') return hasFailed(item) ? item.Outcome : '';
+  if (item.Signal) return `killed by signal ${item.Signal}`;
+  if (item.ExitCode) return `exit code ${item.ExitCode}`;
+  return item.StartTime > 0 ? 'no exit code' : 'did not start';
+}
+
+export interface ItemGroup {
+  name: string;
+  items: Item[];
+}
+
+function groupBy(items: Item[], nameOfGroup: (item: Item) => string): ItemGroup[] {
+  const groups = new Map<string, ItemGroup>();
+  for (const item of items) {
+    const name = nameOfGroup(item);
+    const group = groups.get(name) ?? { name, items: [] };
+    groups.set(name, group);
+    group.items.push(item);
+  }
+  return [...groups.values()];
+}
+
+/** Groups the items by kind, and the failures by reason. The list has the most frequent failure first. */
+export function arrange(items: Item[]) {
+  const failures = groupBy(items.filter(hasFailed), reasonOf).sort((a, b) => b.items.length - a.items.length);
+  const others = items.filter((one) => !hasFailed(one)).sort((a, b) => rankOf(a) - rankOf(b));
+  const list = [...failures.flatMap((one) => one.items), ...others];
+  return { list, failures, kinds: groupBy(list, kindOf) };
+}
+
+/** The pace comes from so many items, so that it follows a change in the free capacity. */
+const RECENT_ITEMS = 200;
+
+/** Estimates the time remaining in milliseconds. It is undefined until an item of this run has ended. */
+export function remainingMs({ Items: items, Waiting, Running }: Items): number | undefined {
+  const recent = items
+    .filter((one) => !one.Reused && (one.Outcome === 'succeeded' || hasFailed(one)) && tookMs(one) !== undefined)
+    .sort((a, b) => a.EndTime - b.EndTime)
+    .slice(-RECENT_ITEMS);
+  if (recent.length === 0 || Waiting + Running === 0) return undefined;
+  const spanMs =
+    (Math.max(...recent.map((one) => one.EndTime)) - Math.min(...recent.map((one) => one.StartTime))) / 1e6;
+  // On average, a running item is half done.
+  return (spanMs / recent.length) * (Waiting + Running / 2);
+}
 
 /** Places the finished items by run time and peak memory. The scales include both limits, and failures come last. */
 export function plot(items: Item[], limitMs: number, requestBytes: number) {

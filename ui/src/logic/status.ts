@@ -129,6 +129,8 @@ export const plainReason = (text: string): string => text.replace(/Exit Code: \d
 /** Describes the task's most recent failure. */
 export function taskProblem(task: TaskState): string {
   const events = task.Events ?? [];
+  // The signal that follows a timeout is not its cause. Such a task is not restarted.
+  if (events.some((one) => /^max_run_duration of .+ exceeded$/.test(one.DisplayMessage ?? ''))) return 'timed out';
   for (let at = events.length - 1; at >= 0; --at) {
     const event = events[at];
     if (!event) continue;

@@ -10,6 +10,7 @@ import type { Job, JobListStub } from '../data/types';
 import { Age } from '../frame';
 import { go, href, param, search } from '../location';
 import { time } from '../logic/format';
+import { isArray, opensOnItems } from '../logic/job_items';
 import { isWorkflow } from '../logic/runs/steps';
 import { tally } from '../logic/status';
 import { missingExecCapability } from '../logic/terminals';
@@ -19,9 +20,13 @@ import { AccessDenied, Page, Problem, Section } from '../parts/page';
 import { Action, Empty, jobName, StatusText, Time } from '../parts/small';
 import { Tabs } from '../parts/tabs';
 import { type JOB_TABS, type Place, to } from '../router';
+import JobDefinition from './job/definition';
+import JobEvaluations from './job/evaluations';
+import JobItems from './job/items';
 import JobOverview from './job/overview';
 import { childrenMenu, QueuePlace } from './job/queue';
 import { isParent, type JobTabProps } from './job/tab';
+import JobVariables from './job/variables';
 import { OutputFiles } from './shared/output_files';
 import { RetainedLogs, useRetainedLogs } from './shared/retained_logs';
 
@@ -29,8 +34,9 @@ const SUMMARY_MS = 3000;
 
 type Tab = ComponentType<JobTabProps>;
 
-/** The tabs after the overview. `when` limits a tab to certain jobs. */
+/** `when` limits a tab to certain jobs. The first tabs and the smallest ones load with the page. */
 const TABS: { name: (typeof JOB_TABS)[number]; text: string; Body: Tab; when?: (job: Job) => boolean }[] = [
+  { name: 'overview', text: 'Overview', Body: JobOverview },
   { name: 'logs', text: 'Logs', Body: lazyPart(() => import('./job/logs')), when: (job) => !isParent(job) },
   {
     name: 'allocations',
@@ -44,7 +50,7 @@ const TABS: { name: (typeof JOB_TABS)[number]; text: string; Body: Tab; when?: (
     Body: lazyPart(() => import('./job/workflow_runs')),
     when: (job) => isWorkflow(job) && !isParent(job),
   },
-  { name: 'items', text: 'Items', Body: lazyPart(() => import('./job/items')), when: isArray },
+  { name: 'items', text: 'Items', Body: JobItems, when: isArray },
   { name: 'outputs', text: 'Output files', Body: lazyPart(() => import('./job/outputs')), when: hasOutputs },
   {
     name: 'dispatch',
@@ -60,20 +66,16 @@ const TABS: { name: (typeof JOB_TABS)[number]; text: string; Body: Tab; when?: (
   },
   { name: 'services', text: 'Services', Body: lazyPart(() => import('./job/services')), when: hasServices },
   { name: 'versions', text: 'Versions', Body: lazyPart(() => import('./job/versions')) },
-  { name: 'definition', text: 'Definition', Body: lazyPart(() => import('./job/definition')) },
+  { name: 'definition', text: 'Definition', Body: JobDefinition },
   {
     name: 'deployments',
     text: 'Deployments',
     Body: lazyPart(() => import('./job/deployments')),
     when: (job) => ['service', 'system'].includes(job.Type),
   },
-  { name: 'evaluations', text: 'Evaluations', Body: lazyPart(() => import('./job/evaluations')) },
-  { name: 'variables', text: 'Variables', Body: lazyPart(() => import('./job/variables')) },
+  { name: 'evaluations', text: 'Evaluations', Body: JobEvaluations },
+  { name: 'variables', text: 'Variables', Body: JobVariables },
 ];
-
-function isArray(job: Job): boolean {
-  return job.Type === 'batch' && !isParent(job) && (job.TaskGroups ?? []).some((one) => one.Count > 1 || !!one.Each);
-}
 
 /** Returns true if the job has natively registered services. Consul services are not shown here. */
 function hasServices(job: Job): boolean {
@@ -115,8 +117,13 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
     );
   }
   const group = search.value.get('group') ?? (place.tab === 'group' ? place.item : '');
-  const tabs = TABS.filter((one) => !one.when || one.when(data));
-  const current = tabs.find((one) => one.name === place.tab);
+  // The first tab has the job's own URL.
+  const first = opensOnItems(data) ? 'items' : 'overview';
+  const tabs = TABS.filter((one) => !one.when || one.when(data)).sort(
+    (a, b) => Number(b.name === first) - Number(a.name === first),
+  );
+  const current =
+    tabs.find((one) => one.name === place.tab) ?? tabs.find((one) => one.name === (group ? 'overview' : first));
   const Body = current?.Body ?? JobOverview;
   const running = row?.job ? tally(row.job).running : 0;
   // Keep the buttons in place between the attempts of a crashing job.
@@ -260,14 +267,11 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
       <Age at={job.at} error={job.error} />
       <Tabs
         label="Job sections"
-        tabs={[
-          { text: 'Overview', href: href(to.job(id, namespace)), current: !current },
-          ...tabs.map((one) => ({
-            text: one.text,
-            href: href(to.job(id, namespace, one.name)),
-            current: one === current,
-          })),
-        ]}
+        tabs={tabs.map((one) => ({
+          text: one.text,
+          href: href(to.job(id, namespace, one.name === first ? '' : one.name)),
+          current: one === current,
+        }))}
       />
       <Body
         job={data}

@@ -8,6 +8,7 @@ import { useRead } from '../data/read';
 import type { Allocation, Task, TaskState } from '../data/types';
 import { href, param } from '../location';
 import { short, time } from '../logic/format';
+import { inputOf } from '../logic/job_items';
 import { flattenOptions } from '../logic/secrets';
 import { isPaused, taskStatus } from '../logic/status';
 import { missingExecCapability } from '../logic/terminals';
@@ -40,7 +41,8 @@ export default function TaskPage({ place }: { place: Place }) {
     );
   }
   const state = alloc.TaskStates?.[name];
-  const tasks = alloc.Job?.TaskGroups?.find((one) => one.Name === alloc.TaskGroup)?.Tasks ?? [];
+  const group = alloc.Job?.TaskGroups?.find((one) => one.Name === alloc.TaskGroup);
+  const tasks = group?.Tasks ?? [];
   const spec = tasks.find((one) => one.Name === name);
   if (!state && !spec) {
     const names = new Set([...Object.keys(alloc.TaskStates ?? {}), ...tasks.map((one) => one.Name)]);
@@ -62,9 +64,10 @@ export default function TaskPage({ place }: { place: Place }) {
   const others = Object.keys(alloc.TaskStates ?? {}).filter((one) => one !== name);
   const lifecycle = missingCapability('alloc-lifecycle', alloc.Namespace);
   const noTerminal = missingExecCapability(spec ? [spec] : [], missingCapability, alloc.Namespace);
+  const input = inputOf(group?.Each, alloc.Name);
   return (
     <Page
-      title={name}
+      title={input && tasks.length > 1 ? `${input}: ${name}` : input || name}
       below={
         <>
           {state && <StatusText status={taskStatus(state)} />}

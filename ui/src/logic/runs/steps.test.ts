@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { AllocListStub } from '../../data/types';
-import { after, firstOfInterest, layoutGraph, type Run, resumed, type Step, withRestarts } from './steps';
+import { after, firstOfInterest, layoutGraph, type Run, resumed, type Step, stepProgress, withRestarts } from './steps';
 
 const step = (Name: string, State: string, ...After: string[]): Step => ({
   Name,
@@ -89,4 +89,9 @@ test('dependencies are described in English, including those on other jobs', () 
   expect(after({ Name: '*', Until: 'completed' })).toBe('all others in any case');
   expect(after({ Name: 'job.backup@ops', Until: '' })).toBe('job backup@ops');
   expect(after({ Name: 'service.db', Until: 'healthy' })).toBe('service db once it is healthy');
+});
+
+test('a failed step counts its failures, and any other step its progress', () => {
+  const progress = (State: string) => stepProgress({ ...step('run', State), Count: 16, Done: 13, Failed: 3 });
+  expect([progress('failed'), progress('running')]).toEqual(['3 of 16 failed', 'running 13 of 16, 3 failed']);
 });

@@ -74,6 +74,12 @@ export function copies(step: Step): string {
   return `${step.Done} of ${step.Count}${step.Failed ? `, ${step.Failed} failed` : ''}`;
 }
 
+/** Formats a step's state with its progress. The number after "failed" is that of the failures. */
+export function stepProgress(step: Step): string {
+  const hasFailures = step.State === 'failed' && step.Count > 1 && step.Failed > 0;
+  return hasFailures ? `${step.Failed} of ${step.Count} failed` : `${step.State} ${copies(step)}`.trim();
+}
+
 export const stepStatus = (step: Pick<Step, 'State' | 'Why'>): Status => ({
   word: step.State,
   tone: TONES[step.State] ?? 'off',

@@ -1,123 +1,248 @@
-// The items of an array's latest run: their run times and peak memory against the request, and a list.
+// The items of an array's latest run: their progress, their failures by reason, and a list that leads to their output.
+import { useMemo } from 'preact/hooks';
 import { useRead } from '../../data/read';
-import type { TaskGroup } from '../../data/types';
+import type { Job } from '../../data/types';
+import { Age } from '../../frame';
+import { href, param, setParams } from '../../location';
 import { bytes, duration } from '../../logic/format';
-import { hasFailed, type Item, type Items, nameOf, plot, tookMs } from '../../logic/job_items';
+import {
+  arrange,
+  type Item,
+  type ItemGroup,
+  type Items,
+  kindOf,
+  nameOf,
+  rankOf,
+  reasonOf,
+  remainingMs,
+  toneOf,
+  tookMs,
+} from '../../logic/job_items';
+import { StatusIcon } from '../../parts/icon';
 import { Problem, Section } from '../../parts/page';
+import { Action, now, StatusText } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
+import { to } from '../../router';
+import { Filter, filterRows } from '../shared/filter';
+import { LastLines } from '../shared/last_lines';
+import { ItemsPlot } from './items_plot';
+import { Reasons } from './reasons';
 import type { JobTabProps } from './tab';
+import '../../parts/bar.css';
 import './items.css';
 
-const READ_MS = 5000;
-const MIB = 1024 * 1024;
-// The plot's area within its view box.
-const [LEFT, RIGHT, TOP, BOTTOM] = [80, 600, 20, 220];
+const READ_MS = 3000;
+const READ_ENDED_MS = 30_000;
+/** The list has the other reasons and inputs. */
+const REASONS_MAX = 6;
+const INPUTS_MAX = 8;
 
-const took = (item: Item): string => {
-  const ms = tookMs(item);
-  return ms === undefined ? '' : duration(ms);
-};
-const peak = (item: Item): string => (item.PeakMemoryBytes > 0 ? bytes(item.PeakMemoryBytes) : '');
+const count = (items: number): string => items.toLocaleString('en');
 
-const COLUMNS: Column<Item>[] = [
-  { id: 'item', title: 'Item', cell: nameOf },
+/** Returns the group's main task. */
+const taskOf = (job: Job, item: Item): string =>
+  job.TaskGroups?.find((one) => one.Name === item.Group)?.Tasks?.find((one) => !one.Lifecycle)?.Name ?? '';
+const outputOf = (job: Job, item: Item): string => (item.AllocID ? to.logs(item.AllocID, taskOf(job, item)) : '');
+
+function Input({ job, item }: { job: Job; item: Item }) {
+  const output = outputOf(job, item);
+  return output ? <a href={href(output)}>{nameOf(item)}</a> : <span>{nameOf(item)}</span>;
+}
+
+function RunTime({ item }: { item: Item }) {
+  const ms = item.Outcome === 'running' && item.StartTime > 0 ? now.value - item.StartTime / 1e6 : tookMs(item);
+  return <>{ms === undefined ? '' : duration(ms)}</>;
+}
+
+const columnsOf = (job: Job): Column<Item>[] => [
+  { id: 'item', title: 'Input', width: '42%', sort: (one) => one.Index, cell: (one) => <Input job={job} item={one} /> },
   {
     id: 'outcome',
     title: 'Outcome',
-    width: '180px',
-    sort: (one) => `${hasFailed(one) ? 0 : 1} ${one.Outcome}`,
-    cell: (one) => (one.Reused ? 'succeeded earlier' : one.Outcome),
+    sort: rankOf,
+    cell: (one) => (
+      <StatusText
+        status={{
+          word: one.Stopping ? 'stopping' : kindOf(one),
+          tone: toneOf(one),
+          reason: one.Reused ? 'in an earlier run' : reasonOf(one),
+        }}
+      />
+    ),
   },
-  { id: 'code', title: 'Exit code', width: '90px', cell: (one) => one.ExitCode ?? '' },
-  { id: 'took', title: 'Run time', width: '110px', descending: true, sort: (one) => tookMs(one) ?? 0, cell: took },
+  { id: 'code', title: 'Exit code', width: '90px', extra: true, cell: (one) => one.ExitCode ?? '' },
+  {
+    id: 'took',
+    title: 'Run time',
+    width: '110px',
+    descending: true,
+    sort: (one) => tookMs(one) ?? 0,
+    cell: (one) => <RunTime item={one} />,
+  },
   {
     id: 'peak',
     title: 'Peak memory',
     width: '130px',
     descending: true,
     sort: (one) => one.PeakMemoryBytes,
-    cell: peak,
+    cell: (one) => (one.PeakMemoryBytes > 0 ? bytes(one.PeakMemoryBytes) : ''),
   },
 ];
 
-function Plot({ group, items }: { group: TaskGroup; items: Item[] }) {
-  const tasks = group.Tasks ?? [];
-  // An item's peak is that of its largest task.
-  const request = Math.max(0, ...tasks.map((task) => task.Resources?.MemoryMB ?? 0)) * MIB;
-  const limit = (group.MaxRunDuration ?? Math.max(0, ...tasks.map((task) => task.MaxRunDuration ?? 0))) / 1e6;
-  const { points, topMs, topBytes } = plot(items, limit, request);
-  const x = (part: number) => LEFT + part * (RIGHT - LEFT);
-  const y = (part: number) => BOTTOM - part * (BOTTOM - TOP);
-  return points.length === 0 ? null : (
-    <Section title={`Run time and peak memory of ${group.Name}`}>
-      <svg
-        class="items-plot"
-        viewBox="0 0 640 260"
-        role="img"
-        aria-label={`Finished items by run time, up to ${duration(topMs)}, and peak memory, up to ${bytes(topBytes)}`}
-      >
-        <path d={`M${LEFT} ${TOP}V${BOTTOM}H${RIGHT}`} />
-        {[0, 0.5, 1].map((part) => (
-          <g key={part}>
-            <text x={LEFT - 6} y={y(part) + 4} text-anchor="end">
-              {bytes(Math.round(part * topBytes))}
-            </text>
-            <text x={x(part)} y={BOTTOM + 16} text-anchor="middle">
-              {duration(part * topMs)}
-            </text>
-          </g>
+/** Limits the list to a kind or a reason, or shows all items again. */
+const toggle = (name: string) => setParams({ only: param('only') === name ? '' : name, view: '' });
+
+function timeText(items: Items, isPaused: boolean): string {
+  if (items.Waiting + items.Running === 0) return '';
+  if (isPaused) return 'no further item starts';
+  const ms = remainingMs(items);
+  if (ms !== undefined) return `about ${duration(Math.max(ms, 1000))} left`;
+  return items.Running > 0 ? 'the time remaining is known once an item has ended' : '';
+}
+
+function Progress({ items, kinds, isPaused }: { items: Items; kinds: ItemGroup[]; isPaused: boolean }) {
+  const ended = items.Total - items.Waiting - items.Running;
+  // Finished work fills the bar from the left, and waiting items are its empty part.
+  const filled = ['succeeded', 'failed', 'lost', 'cancelled', 'stopped', 'running'].flatMap(
+    (name) => kinds.find((one) => one.name === name) ?? [],
+  );
+  const tone = ({ items: [first] }: ItemGroup) => (first ? toneOf(first) : 'off');
+  return (
+    <Section
+      title={`${count(ended)} of ${count(items.Total)} items have ended`}
+      aside={items.Reason || timeText(items, isPaused)}
+    >
+      <div class="bar items-bar" aria-hidden="true">
+        {filled.map((one) => (
+          <i key={one.name} class={tone(one)} style={{ width: `${(100 * one.items.length) / items.Total}%` }} />
         ))}
-        <text x={x(0.5)} y={BOTTOM + 34} text-anchor="middle">
-          Run time
-        </text>
-        <text transform={`translate(12 ${y(0.5)}) rotate(-90)`} text-anchor="middle">
-          Peak memory
-        </text>
-        <path class="limit" d={`M${LEFT} ${y(request / topBytes)}H${RIGHT}`} />
-        <text x={LEFT + 6} y={y(request / topBytes) - 5}>
-          requested memory
-        </text>
-        {limit > 0 && (
-          <>
-            <path class="limit" d={`M${x(limit / topMs)} ${TOP}V${BOTTOM}`} />
-            <text x={x(limit / topMs)} y={TOP - 6} text-anchor="end">
-              time limit
-            </text>
-          </>
-        )}
-        {points.map((one) => (
-          <circle key={one.item.Index} class={hasFailed(one.item) ? 'failure' : ''} cx={x(one.x)} cy={y(one.y)} r={3.5}>
-            <title>{`${nameOf(one.item)}: ${one.item.Outcome}, ${took(one.item)} ${peak(one.item)}`}</title>
-          </circle>
+      </div>
+      <div class="items-counts">
+        {kinds.map((one) => (
+          <Action key={one.name} kind="quiet" pressed={param('only') === one.name} onClick={() => toggle(one.name)}>
+            <StatusIcon tone={tone(one)} />
+            {count(one.items.length)} {one.name}
+          </Action>
         ))}
-      </svg>
+      </div>
     </Section>
   );
 }
 
-export default function JobItems({ job }: JobTabProps) {
-  const path = `/v1/job/${encodeURIComponent(job.ID)}/items`;
-  const { data, error } = useRead<Items>(path, { namespace: job.Namespace }, { every: READ_MS });
+function Failures({ job, failures }: { job: Job; failures: ItemGroup[] }) {
+  const rest = failures.length - REASONS_MAX;
+  return (
+    <Section title="Failures" aside={rest > 0 && `the ${REASONS_MAX} most frequent of ${failures.length} reasons`}>
+      <ul class="items-failures">
+        {failures.slice(0, REASONS_MAX).map(({ name, items }) => (
+          <li key={name} aria-label={name}>
+            <h3>
+              <StatusIcon tone="bad" /> {name}{' '}
+              <span class="dim">
+                {count(items.length)} {items.length === 1 ? 'item' : 'items'}
+              </span>
+            </h3>
+            <p class="items-inputs">
+              {items.slice(0, INPUTS_MAX).map((one) => (
+                <Input key={`${one.Group}[${one.Index}]`} job={job} item={one} />
+              ))}
+              {items.length > INPUTS_MAX && (
+                <Action kind="quiet" pressed={param('only') === name} onClick={() => toggle(name)}>
+                  List all {count(items.length)}
+                </Action>
+              )}
+            </p>
+            {items[0]?.AllocID && (
+              <LastLines
+                key={items[0].AllocID}
+                namespace={job.Namespace}
+                alloc={items[0].AllocID}
+                task={taskOf(job, items[0])}
+                count={2}
+                link={`Full log of ${nameOf(items[0])}`}
+              />
+            )}
+          </li>
+        ))}
+      </ul>
+    </Section>
+  );
+}
+
+export default function JobItems({ job, row, allocations }: JobTabProps) {
+  const { data, error, at } = useRead<Items>(
+    `/v1/job/${encodeURIComponent(job.ID)}/items`,
+    { namespace: job.Namespace },
+    { every: row?.job.Status === 'dead' ? READ_ENDED_MS : READ_MS },
+  );
+  const { list, failures, kinds } = useMemo(() => arrange(data?.Items ?? []), [data]);
+  const columns = useMemo(() => columnsOf(job), [job]);
+  const [only, search] = [param('only'), param('search')];
+  // biome-ignore lint/correctness/useExhaustiveDependencies: filterRows reads the search from the URL
+  const rows = useMemo(() => {
+    const chosen = only ? list.filter((one) => kindOf(one) === only || reasonOf(one) === only) : list;
+    return filterRows(chosen, (one) => [nameOf(one), kindOf(one), reasonOf(one)]);
+  }, [list, only, search]);
   if (!data) {
     return <Problem error={error} what="the items" />;
   }
-  const counts = `${data.Succeeded} succeeded, ${data.Failed} failed, ${data.Running} running, ${data.Waiting} waiting`;
+  const verdict = row?.job.Verdict;
+  const isPlot = param('view') === 'plot';
   return (
     <>
-      {(job.TaskGroups ?? [])
-        .filter((group) => group.Count > 1 || !!group.Each)
-        .map((group) => (
-          <Plot key={group.Name} group={group} items={data.Items.filter((one) => one.Group === group.Name)} />
-        ))}
-      <Section title={`${data.Total} items: ${counts}`}>
-        <Table
-          name="items"
-          label="Items"
-          columns={COLUMNS}
-          rows={data.Items}
-          keyOf={(one) => `${one.Group}[${one.Index}]`}
-          sort="outcome"
+      <Age at={at} error={error} />
+      <Progress items={data} kinds={kinds} isPaused={verdict?.Word === 'paused'} />
+      {row && verdict && (
+        <Reasons
+          job={job}
+          // Cancelled items and a failure that its user has seen need no attention, but can still be resumed.
+          verdict={{ ...verdict, Problem: verdict.Problem || (row.job.Status === 'dead' && !!verdict.Help) }}
+          allocations={allocations}
+          next={0}
+          brief
         />
+      )}
+      {failures.length > 0 && <Failures job={job} failures={failures} />}
+      <Section
+        title={only ? `Items: ${only}` : 'All items'}
+        aside={
+          only && (
+            <Action kind="quiet" onClick={() => toggle(only)}>
+              Show all
+            </Action>
+          )
+        }
+        tools={
+          <span class="switch">
+            <Action kind="quiet" pressed={!isPlot} onClick={() => setParams({ view: '' })}>
+              List
+            </Action>
+            <Action kind="quiet" pressed={isPlot} onClick={() => setParams({ view: 'plot' })}>
+              Plot
+            </Action>
+          </span>
+        }
+      >
+        {isPlot ? (
+          (job.TaskGroups ?? [])
+            .filter((group) => group.Count > 1 || !!group.Each)
+            .map((group) => (
+              <ItemsPlot key={group.Name} group={group} items={rows.filter((one) => one.Group === group.Name)} />
+            ))
+        ) : (
+          <Table
+            // Another choice of rows must not wait behind the frozen order of a hovered table.
+            key={only}
+            name="items"
+            label="Items"
+            columns={columns}
+            rows={rows}
+            keyOf={(one) => `${one.Group}[${one.Index}]`}
+            linkOf={(one) => outputOf(job, one)}
+            sort="outcome"
+            tools={<Filter noun="item" placeholder="Input or outcome" shown={rows.length} all={list.length} />}
+          />
+        )}
       </Section>
     </>
   );

@@ -20,10 +20,12 @@ interface ReasonsProps {
   /** The time of the next attempt, or 0. */
   next: number;
   /** Whether to show the latest output. It is false if a workflow step shows it. */
-  lines: boolean;
+  lines?: boolean;
+  /** Leaves out what concerns only one allocation. */
+  brief?: boolean;
 }
 
-export function Reasons({ job, verdict, allocations, next, lines }: ReasonsProps) {
+export function Reasons({ job, verdict, allocations, next, lines, brief }: ReasonsProps) {
   const { Action, AllocID, Task, RunID } = verdict;
   const { data } = useRead<JobExplanation>(
     Action === 'explain' ? `/v1/job/${encodeURIComponent(RunID || job.ID)}/explain` : '',
@@ -36,7 +38,7 @@ export function Reasons({ job, verdict, allocations, next, lines }: ReasonsProps
     return null;
   }
   const restarts = allocations.find((one) => one.ID === AllocID)?.TaskStates?.[Task]?.Restarts ?? 0;
-  const step = ['explain', 'logs'].includes(Action) ? undefined : stepOf(job, verdict);
+  const step = brief || ['explain', 'logs'].includes(Action) ? undefined : stepOf(job, verdict);
   const lastError = <LastError verdict={verdict} />;
   return (
     <div class={`reasons ${verdict.Tone}`}>
@@ -62,20 +64,22 @@ export function Reasons({ job, verdict, allocations, next, lines }: ReasonsProps
           instead={verdict.LastError && lastError}
         />
       )}
-      <p class="facts">
-        {RunID && <a href={href(to.job(RunID, job.Namespace))}>{jobName(RunID)}</a>}
-        {verdict.Since > 0 && (
-          <span>
-            started <Time at={time(verdict.Since)} />
-          </span>
-        )}
-        {restarts > 0 && <span>{plural(restarts, 'restart')}</span>}
-        {next > 0 && (
-          <span>
-            next attempt <Time at={next} />
-          </span>
-        )}
-      </p>
+      {!brief && (
+        <p class="facts">
+          {RunID && <a href={href(to.job(RunID, job.Namespace))}>{jobName(RunID)}</a>}
+          {verdict.Since > 0 && (
+            <span>
+              started <Time at={time(verdict.Since)} />
+            </span>
+          )}
+          {restarts > 0 && <span>{plural(restarts, 'restart')}</span>}
+          {next > 0 && (
+            <span>
+              next attempt <Time at={next} />
+            </span>
+          )}
+        </p>
+      )}
     </div>
   );
 }

@@ -33,9 +33,20 @@ interface LastLinesProps {
   attempt?: number;
   /** The content to show if there are no lines. */
   instead?: ComponentChildren;
+  /** The text of the link to the whole log. */
+  link?: string;
 }
 
-export function LastLines({ namespace, alloc, task, count, isHealthy = false, attempt = 0, instead }: LastLinesProps) {
+export function LastLines({
+  namespace,
+  alloc,
+  task,
+  count,
+  isHealthy = false,
+  attempt = 0,
+  instead,
+  link = 'Full log',
+}: LastLinesProps) {
   const denied = usePermissions().missingCapability('read-logs', namespace);
   const [{ lines, type }, setFound] = useState<{ lines: string[]; type: string }>({ lines: [], type: '' });
   const [why, setWhy] = useState('');
@@ -67,7 +78,7 @@ export function LastLines({ namespace, alloc, task, count, isHealthy = false, at
   return (
     <div class="last-lines">
       {lines.length ? <pre>{lines.join('\n')}</pre> : instead || <span class="dim">{why}</span>}
-      {lines.length > 0 && <a href={href(to.logs(alloc, task, type))}>Full log</a>}
+      {lines.length > 0 && <a href={href(to.logs(alloc, task, type))}>{link}</a>}
     </div>
   );
 }

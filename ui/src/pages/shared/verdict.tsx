@@ -41,7 +41,7 @@ export const LastError = ({ verdict }: { verdict: Verdict }) =>
 /** Shows a hint. Commands in quotes or at its end can be selected with one click. */
 export const Help = ({ verdict }: { verdict: Verdict }) => (
   <span class="help">
-    {verdict.Help.split(/"(nomad-lite [^"]+)"|(?<=: )(nomad-lite .+)$/).map((part, at) =>
+    {verdict.Help.split(/["`](nomad-lite [^"`]+)["`]|(?<=: )(nomad-lite .+)$/).map((part, at) =>
       // biome-ignore lint/suspicious/noArrayIndexKey: parts of a sentence never move
       part && at % 3 ? <code key={at}>{part}</code> : part,
     )}

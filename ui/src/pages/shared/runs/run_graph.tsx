@@ -1,7 +1,7 @@
 // A run's dependency graph, from left to right. The arrow keys follow the edges.
 import { useEffect, useMemo } from 'preact/hooks';
 import { go, href } from '../../../location';
-import { copies, layoutGraph, type Step, stepStatus } from '../../../logic/runs/steps';
+import { layoutGraph, type Step, stepProgress, stepStatus } from '../../../logic/runs/steps';
 import { StatusIcon } from '../../../parts/icon';
 import { useWidth } from '../../../parts/table';
 import './run_graph.css';
@@ -128,7 +128,7 @@ export function RunGraph({ steps, chosen, linkOf }: RunGraphProps) {
               {!planned && <StatusIcon tone={status.tone} />}
               <span>
                 <b>{one.Name}</b>
-                {!planned && <small>{[status.word, copies(one)].filter(Boolean).join(' ')}</small>}
+                {!planned && <small>{stepProgress(one)}</small>}
               </span>
             </a>
           );

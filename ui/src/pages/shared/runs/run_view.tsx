@@ -7,6 +7,7 @@ import type { AllocListStub, Job } from '../../../data/types';
 import { Age } from '../../../frame';
 import { href, param, setParams } from '../../../location';
 import { duration, plural, short, time } from '../../../logic/format';
+import { opensOnItems } from '../../../logic/job_items';
 import {
   type Attempt,
   after,
@@ -47,7 +48,7 @@ export default function RunView({ job, allocations, version = '' }: RunViewProps
   }
   const steps = run.Steps ?? [];
   const chosen = steps.find((one) => one.Name === param('step')) ?? firstOfInterest(steps);
-  const base = to.job(job.ID, job.Namespace, version ? 'runs' : '');
+  const base = to.job(job.ID, job.Namespace, version ? 'runs' : opensOnItems(job) ? 'overview' : '');
   const view = param('view');
   const stays = { ...(version && { version }), ...(view && { view }) };
   const linkOf = (step: string) => `${base}?${new URLSearchParams({ ...stays, step })}`;
@@ -90,7 +91,7 @@ export default function RunView({ job, allocations, version = '' }: RunViewProps
             )}
             {changeable && broken && (
               <Action kind={goes ? '' : 'main'} icon="restart" denied={denied} onClick={() => void runAgain(job)}>
-                Rerun failed steps
+                Rerun failed {opensOnItems(job) ? 'items' : 'steps'}
               </Action>
             )}
             {changeable && !goes && !broken && (
