@@ -156,16 +156,30 @@ void count_failed_items(
 ) {
     // clang-format off
     constexpr verdicts::StatusRule kFailedItems{verdicts::Cause::RunFailed, verdicts::Word::Failed, "{what}", "Read why with `nomad-lite job logs{namespace} -failed {job}`. Then run only those items again: nomad-lite job submit{namespace} -resume {job}"};
+    constexpr verdicts::StatusRule kUnfinishedItems{verdicts::Cause::RunStopped, verdicts::Word::Stopped, "{what}", "To run only those items: nomad-lite job submit{namespace} -resume {job}"};
     // clang-format on
-    if (verdict.word != verdicts::Word::Failed || !job.meta.contains(model::kSubmittedMeta) ||
+    const bool has_ended_badly = verdict.word == verdicts::Word::Failed ||
+                                 (verdict.word == verdicts::Word::Stopped && !job.stop);
+    if (!has_ended_badly || !job.meta.contains(model::kSubmittedMeta) ||
         job.task_groups.size() != 1 || job.task_groups.front().each.is_null()) {
         return;
     }
-    if (const JobItems items = job_items(state, job, true, ListedItems::None); items.failed > 0) {
-        verdict.reason =
-            fmt::format("{} of {} items failed; {}", items.failed, items.total, verdict.reason);
-        verdict.help =
-            verdict_of(kFailedItems, verdicts::Evidence{}, {job.namespace_, job.id}).help;
+    const verdicts::StatusSubject subject{job.namespace_, job.id};
+    const JobItems items = job_items(state, job, true, ListedItems::None);
+    if (items.failed > 0) {
+        // The name of the only step tells the user nothing.
+        const std::string step = job.task_groups.front().name + " failed: ";
+        verdict.reason = fmt::format(
+            "{} of {} items failed; {}",
+            items.failed,
+            items.total,
+            verdict.reason.starts_with(step) ? "the last: " + verdict.reason.substr(step.size())
+                                             : verdict.reason
+        );
+        verdict.help = verdict_of(kFailedItems, verdicts::Evidence{}, subject).help;
+    } else if (items.stopped > 0 && items.succeeded > 0) {
+        verdict.reason = fmt::format("{} of {} items did not finish", items.stopped, items.total);
+        verdict.help = verdict_of(kUnfinishedItems, verdicts::Evidence{}, subject).help;
     }
 }
 
