@@ -279,6 +279,13 @@ Result<Look> list_runs(
     look.next_token = std::move(page.next_token);
     look.index = c.state.table_index({TableId::Jobs, TableId::Allocs});
     look.good_until = verdicts.until();
+    if (std::ranges::any_of(page.rows, [](const Launch& one) {
+            return !one.job || one.job->status != "dead";
+        })) {
+        // The time that running items have held grows without any write.
+        const WallTime soon = c.wall + seconds(1);
+        look.good_until = look.good_until.is_zero() ? soon : std::min(look.good_until, soon);
+    }
     return look;
 }
 
