@@ -33,7 +33,7 @@ std::string with_placeholders(std::string text) {
 }
 
 /// Returns the command as its user would type it, without the shell that `job submit` has added.
-std::string submitted_command(Doc config, bool is_array) {
+std::string submitted_command(Doc job, Doc config, bool is_array) {
     const bool is_here = !config["directory"].is_null();
     std::vector<std::string> words = texts(config[is_here ? "shell" : "entrypoint"].list());
     if (!config["command"].is_null()) {
@@ -48,11 +48,12 @@ std::string submitted_command(Doc config, bool is_array) {
     }
     constexpr std::ptrdiff_t kShellWords = 3;
     const bool has_shell = std::ssize(words) >= kShellWords && words[1] == "-c" &&
-                           (is_here ? !config["shell"].is_null() : words[0] == "/bin/sh");
+                           (!is_here || !config["shell"].is_null()) &&
+                           (words[0] == "/bin/sh" || words[0] == "bash");
     if (has_shell && std::ssize(words) == kShellWords) {
         return words.back();
     }
-    if (has_shell && words[2].ends_with("\"$@\"")) {
+    if (has_shell && (words[2] == "\"$@\"" || words[2] == "exec \"$@\"")) {
         words.erase(words.begin(), words.begin() + kShellWords + 1);
     }
     for (std::string& word : words) {
@@ -61,6 +62,11 @@ std::string submitted_command(Doc config, bool is_array) {
             bare = strings::replace_all(bare, one.mark, "x");
         }
         word = shell_word(bare) == bare ? word : shell_quote(word);
+    }
+    if (config["has_script"].flag() && !words.empty()) {
+        // The script is stored with the environment, and this word only holds its place.
+        words.front() =
+            job["Meta"][std::string(model::kLabelMetaPrefix) + "command"].text_or("<script>");
     }
     return join(words, " ");
 }
@@ -107,7 +113,7 @@ void show_submission(const Context& context, Api& api, Doc job) {
     const Doc group = job["TaskGroups"].at(0);
     const Doc config = group["Tasks"].at(0)["Config"];
     const bool is_array = !group["Each"].is_null();
-    Pairs pairs{{"Command", without_controls(submitted_command(config, is_array))}};
+    Pairs pairs{{"Command", without_controls(submitted_command(job, config, is_array))}};
     if (const std::string directory = config["directory"].text(); !directory.empty()) {
         pairs.emplace_back("Directory", without_controls(directory));
     }
