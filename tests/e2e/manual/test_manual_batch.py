@@ -90,7 +90,7 @@ def test_the_guides_to_output_and_shells(tmp_path):
 
 @needs_machines
 def test_the_guide_for_teams(tmp_path):
-    enable, first_job, list_queue, quota, attach_quota, stop = page("teams.md")
+    enable, first_job, list_queue, list_running, quota, set_limits, stop, total = page("teams.md")
     name, content = file_step(quota)
     (tmp_path / name).write_text(content)
     with team_machines(install=False) as (lab,):
@@ -104,8 +104,14 @@ def test_the_guide_for_teams(tmp_path):
         lab.detach("two", "touch turn")
         listed = until("both members' jobs", lambda: (text := lab.sh("two", list_queue).stdout) and "user.one" in text and "user.two" in text and text)
         print(listed)
+        running = lab.sh("two", list_running).stdout
+        print(running)
+        assert running.split()[:9] == block_of("teams.md", "ID").split()[:9] and sweep in running
 
-        for line in (attach_quota + stop).replace(name, str(tmp_path / name)).replace("JOB_ID", sweep).splitlines():
+        for line in (set_limits + stop).replace(name, str(tmp_path / name)).replace("JOB_ID", sweep).splitlines():
             lab.cli(*line.split()[1:])
-        assert lab.get("/v1/namespace/user.one")["Quota"] == "member"
+        assert lab.sh("one", "nomad-lite user limits").stdout == block_of("teams.md", "Default")
         until("the other member's turn", (lab.homes / "two/turn").exists)
+        totals = lab.cli(*total.split()[1:]).stdout
+        print(totals)
+        assert [line.split()[:3] for line in totals.splitlines()] == [line.split()[:3] for line in block_of("teams.md", "Namespace").splitlines()]

@@ -69,6 +69,7 @@ def test_a_team_is_opt_in_and_waits_for_the_upgrade_to_be_final():
         assert "-finalize" in first.installed_cli("install", "-users", "lab", code=1)
         assert "-finalize" in first.refused("job", "stop", "-item", "a", "service")
         assert "-finalize" in first.refused("job", "submit", "-after", "service", "true")
+        assert "-finalize" in first.refused("user", "limits", "-time", "1h")
 
         until("the finalization", lambda: first.cli("cluster", "upgrade", "-finalize", check=False).returncode == 0)
         second.run(old, *first.invite())
