@@ -94,7 +94,8 @@ def test_commands():
                     wrong.append(f"{os.path.relpath(page, ROOT)}: {' '.join(words)}")
                 continue
             seen += 1
-            flags = {"-" + f.lstrip("-").split("=")[0] for f in words[len(path.split()):] if re.match(r"--?[a-z]", f)}
+            own = words[:words.index("--")] if "--" in words else words
+            flags = {"-" + f.lstrip("-").split("=")[0] for f in own[len(path.split()):] if re.match(r"--?[a-z]", f)}
             program = path in ("alloc exec", "job action", "job run-once", "var lock", "operator api")
             if not program and (more := flags - known[path] - {"-help", "-a", "-o"}):
                 wrong.append(f"{os.path.relpath(page, ROOT)}: {path} has no {more}")
