@@ -260,11 +260,6 @@ Result<void> check_script(std::string_view script) {
 }
 
 void override_options(Options& options, const Options& stronger) {
-    if (std::ranges::any_of(kMemoryOptions, [&](auto name) { return stronger.has(name); })) {
-        for (const std::string_view name : kMemoryOptions) {
-            options.values.erase(std::string(name));
-        }
-    }
     for (const auto& [name, value] : stronger.values) {
         options.set(name, value);
     }
@@ -307,7 +302,14 @@ Result<Options> sbatch_options(
 ) {
     NL_TRY_VOID(check_script(script));
     NL_TRY(Options out, given.has("wrap") ? Options{} : parse_directives(script));
-    NL_TRY(const Options inherited, options_of_variables(variables));
+    NL_TRY(Options inherited, options_of_variables(variables));
+    // As in Slurm, a variable gives way to another kind of memory option, even in a directive.
+    const auto is_written = [&](std::string_view name) { return out.has(name) || given.has(name); };
+    for (const std::string_view name : kMemoryOptions) {
+        if (!is_written(name) && std::ranges::any_of(kMemoryOptions, is_written)) {
+            inherited.values.erase(std::string(name));
+        }
+    }
     override_options(out, inherited);
     override_options(out, given);
     out.arguments = given.arguments;

@@ -400,6 +400,10 @@ Result<Step> read_step(Options options, const StringMap& own) {
     const auto number_in = [&](const char* name) {
         return own.contains(name) ? parse_number(own.at(name)).value_or(0) : 0;
     };
+    // A terminal serves one task.
+    if (options.has("pty")) {
+        options.set("ntasks", "1");
+    }
     if (number_in("SLURM_NTASKS") > 0 && !options.has("ntasks-per-node")) {
         options.values.try_emplace("ntasks", own.at("SLURM_NTASKS"));
     }

@@ -274,7 +274,10 @@ Result<void> set_session_command(const slurm::Request& request, HereOptions& her
             here.command.push_back(fmt::format("--{}{}{}", name, value.empty() ? "" : "=", value));
         }
     }
-    if (request.tasks > 1 || !here.command.empty()) {
+    if (options.has("pty") && !here.command.empty()) {
+        return failure("--pty cannot be combined with {}", here.command.front());
+    }
+    if ((request.tasks > 1 && !options.has("pty")) || !here.command.empty()) {
         std::error_code error;
         const std::string self = std::filesystem::read_symlink("/proc/self/exe", error);
         if (error) {

@@ -7,6 +7,7 @@
 #include "slurm/reports.h"
 
 #include <algorithm>
+#include <csignal>
 
 namespace nl::cli {
 namespace {
@@ -48,6 +49,13 @@ Result<std::vector<SelectedItems>> select_slurm_items(
         out.back().items.push_back(*row.item);
     }
     return out;
+}
+
+/// A job that stops itself also signals this process, whose caller would take that for a failure.
+void outlast_own_job(const Context& context) {
+    if (context.env().variable("SLURM_JOB_ID")) {
+        std::signal(SIGTERM, SIG_IGN);
+    }
 }
 
 Result<void> cancel_slurm_items(Api& api, const SelectedItems& selected) {
@@ -103,6 +111,12 @@ Result<void> requeue_slurm_items(const Context& context, Api& api, SelectedItems
     if (selected.job.labels.has("no-requeue") || selected.job.labels.has("srun")) {
         return failure("it was submitted with --no-requeue or by srun");
     }
+    if (std::ranges::all_of(selected.items, [](const slurm::Item& item) {
+            return item.state == slurm::State::Pending;
+        })) {
+        return failure("it is not running");
+    }
+    outlast_own_job(context);
     // An array's first item has the array's number, but means only itself by it.
     if (context.env().variable("SLURM_JOB_ID") == std::to_string(selected.job.number) &&
         selected.is_whole_job()) {
@@ -193,6 +207,7 @@ Result<int> run_scancel(Context& context, const slurm::Options& given) {
     NL_TRY(std::vector<SelectedItems> jobs, select_slurm_items(context, *api, filter));
     // Later jobs go first, so that none starts because an earlier one has ended.
     std::ranges::reverse(jobs);
+    outlast_own_job(context);
     int code = 0;
     for (const SelectedItems& selected : jobs) {
         const Result<void> done = signal == "SIGKILL"

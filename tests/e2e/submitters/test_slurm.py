@@ -88,13 +88,34 @@ def test_dependencies_follow_a_cancelled_item(lab):
 def test_a_step_saves_its_state_on_a_signal_and_requeues_its_job(lab):
     script = """#!/bin/bash
 echo $SLURM_JOB_ID ${SLURM_RESTART_COUNT:-first} >> starts
-[ -n "$SLURM_RESTART_COUNT" ] || srun bash -c 'trap "scontrol requeue $SLURM_JOB_ID" USR2; echo > ready; while :; do sleep 0.1; done'
+[ -n "$SLURM_RESTART_COUNT" ] || srun bash -c '
+  trap : TERM; trap "scontrol requeue $SLURM_JOB_ID; echo \\$? > requeued; exit" USR2
+  echo > ready; while :; do sleep 0.1; done'
 """
     job = sbatch(lab, "", given=script)
     until("the step", lambda: read(lab, "ready"))
     lab.sh("one", f"scancel --signal=USR2 {job}")
     wait_for_states(lab, job, f"{job}|COMPLETED|0:0")
     assert read(lab, "starts") == f"{job} first\n{job} 1\n"
+    assert read(lab, "requeued") == "0\n"
+
+
+def test_a_queued_job_can_be_held_but_not_requeued(lab):
+    first = sbatch(lab, f"--exclusive --wrap '{GATE}'")
+    wait_for_lines(lab, "squeue -h -o %t", "R")
+    second = sbatch(lab, "--wrap true")
+    assert "not running" in lab.sh("one", f"scontrol requeue {second}", code=1).stderr
+    lab.sh("one", f"scontrol hold {second}; touch go")
+    wait_for_states(lab, first, f"{first}|COMPLETED|0:0")
+    assert lines_of(lab, "squeue -h -o '%i %r'") == [f"{second} JobHeldUser"]
+    lab.sh("one", f"scontrol release {second}")
+    wait_for_states(lab, second, f"{second}|COMPLETED|0:0")
+
+
+def test_a_terminal_with_several_tasks_is_one_shell_with_their_cores(lab):
+    (lab.homes / "one/terminal.py").write_text("import pty; pty.spawn(['srun', '-n2', '--pty', 'sh', '-c', 'test -t 0 && echo $SLURM_CPUS_ON_NODE >> cores'])")
+    lab.sh("one", "python3 terminal.py")
+    assert read(lab, "cores") == "2\n"
 
 
 def test_exclusive_steps_take_turns(lab):
