@@ -14,7 +14,7 @@ for mounted in pts shm; do mount --rbind /dev/$mounted /run/dev/$mounted; done
 cd /run/dev; rm -f nvidia*; mknod -m 666 nvidiactl c 1 3; mknod -m 666 nvidia170 c 1 7; mknod -m 666 nvidia171 c 1 8
 cd /; mount --move /run/dev /dev
 """
-# It has no accounting and no cgroups, and trusts the machine's users.
+# It has no accounting and no cgroups, and trusts the machine's users. Backfill would give unlimited jobs a time limit of a year.
 SLURM_CONF = """ClusterName=lab
 SlurmctldHost={name}(127.0.0.1)
 AuthType=auth/none
@@ -26,6 +26,7 @@ ProctrackType=proctrack/pgid
 TaskPlugin=task/none
 MpiDefault=none
 MailProg=/bin/true
+SchedulerType=sched/builtin
 SelectType=select/cons_tres
 SelectTypeParameters=CR_CPU_Memory
 DefMemPerCPU=100
