@@ -108,6 +108,7 @@ slurm::Job readable_job(Doc row, const std::string& caller) {
     }
     const Doc waiting = row["Waiting"];
     const Doc inputs = row["WaitingInputs"];
+    out.items.reserve(out.items.size() + waiting.list().size());
     for (std::size_t i = 0; i < waiting.list().size(); ++i) {
         out.items.push_back(waiting_item(out, waiting.at(i), inputs.at(i)));
     }
@@ -150,6 +151,22 @@ void add_uids(std::vector<slurm::Job>& jobs) {
         const auto [place, is_new] = uids.try_emplace(job.user);
         job.uid = place->second = is_new ? uid_of_user(job.user) : place->second;
     }
+}
+
+/// The queue names only the nodes of running jobs.
+Result<void> add_missing_partitions(Api& api, std::vector<slurm::Job>& jobs) {
+    if (std::ranges::count(jobs, "", &slurm::Job::partition) == 0) {
+        return {};
+    }
+    NL_TRY(const std::vector<slurm::Node> nodes, read_slurm_nodes(api));
+    for (const slurm::Node& node : nodes) {
+        for (slurm::Job& job : jobs) {
+            if (job.is_foreign && (job.items[0].node + ",").starts_with(node.name + ",")) {
+                job.partition = node.partition;
+            }
+        }
+    }
+    return {};
 }
 
 Result<Value> read_queue_rows(Api& api, const char* kind) {
@@ -234,7 +251,7 @@ Result<void> add_foreign_jobs(
         }
     }
     add_uids(jobs);
-    return {};
+    return add_missing_partitions(api, jobs);
 }
 
 Result<std::vector<slurm::Node>> read_slurm_nodes(Api& api) {

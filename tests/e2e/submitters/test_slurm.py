@@ -136,7 +136,7 @@ def test_members_see_only_the_queue_of_each_other(lab):
     flags = "-J secret-name --comment secret-comment -A secret-account -o secret-file -D secret-directory"
     lab.sh("one", "mkdir secret-directory")
     job = sbatch(lab, f"{flags} --wrap ': secret-script; sleep 1000'")
-    wait_for_lines(lab, "squeue -h -o '%i %u %t %C %N'", f"{job} one R 1 {lab.name}", user="two")
+    wait_for_lines(lab, "squeue -h -o '%i %u %t %C %P %N'", f"{job} one R 1 default {lab.name}", user="two")
     assert lab.sh("one", "squeue -o '%j %k %a %Z' -O Name,Comment,Account,WorkDir:,StdOut:").stdout.count("secret") >= 5
     seen = lab.sh("two", "squeue -t all -O Name:,Comment:,Account:,WorkDir:,StdOut:,Command:; sacct -a -P -o JobName,Comment,Account,WorkDir; "
                   f"scontrol show job; scontrol show job {job}; nomad-lite queue jobs -running", code=None)
