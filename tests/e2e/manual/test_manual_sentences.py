@@ -111,8 +111,6 @@ ELSEWHERE = {
     "job stop -item": "docs/guides/queue.md",
     "job logs -raw": "tests/e2e/submitters/test_item_output.py",
     "job submit -after": "tests/e2e/submitters/test_item_output.py",
-    "queue jobs -running": "tests/e2e/submitters/test_who_does_what.py",
-    "job runs -usage": "tests/e2e/submitters/test_who_does_what.py",
     "install -slurm": "tests/e2e/submitters/test_slurm.py",
     "nomad-lite slurm sbatch fit.sh": "tests/e2e/submitters/test_slurm.py",
     "job submit -here": "tests/e2e/manual/test_manual_batch.py",
