@@ -113,6 +113,7 @@ ELSEWHERE = {
     "job submit -after": "tests/e2e/submitters/test_item_output.py",
     "install -slurm": "tests/e2e/submitters/test_slurm.py",
     "nomad-lite slurm sbatch fit.sh": "tests/e2e/submitters/test_slurm.py",
+    "nomad-lite job scale api 3": "tests/e2e/deploy/test_everyday_commands.py",
     "job submit -here": "tests/e2e/manual/test_manual_batch.py",
     "job runs -usage": "tests/e2e/submitters/test_who_does_what.py",
     "queue jobs -running": "tests/e2e/submitters/test_who_does_what.py",
