@@ -3,7 +3,6 @@
 #include "base/strings.h"
 #include "cli/submit/here_placement.h"
 #include "cli/submit/submitter_environment.h"
-#include "client/lifecycle/signals.h"
 #include "io/directory_identity.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
@@ -215,9 +214,6 @@ Result<void> check_here_options(const HereOptions& options) {
     }
     if (!std::ranges::all_of(options.command, strings::is_utf8)) {
         return failure("the command is not valid UTF-8");
-    }
-    if (!options.warning.signal.empty()) {
-        NL_TRY_VOID(client::parse_targeted_signal(options.warning.signal));
     }
     return {};
 }

@@ -1,6 +1,6 @@
 #include "drivers/programs/process_family.h"
 
-#include "drivers/submitter/item_processes.h"
+#include "drivers/processes/item_processes.h"
 
 #include <sys/wait.h>
 #include <unistd.h>

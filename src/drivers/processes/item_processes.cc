@@ -1,4 +1,4 @@
-#include "drivers/submitter/item_processes.h"
+#include "drivers/processes/item_processes.h"
 
 #include "model/runs/signal_target.h"
 #include "model/runs/submitter_notes.h"
