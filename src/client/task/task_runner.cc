@@ -438,7 +438,12 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
         state_.started_at = c.now.wall;
         note_start(c);
     }
-    add_event(c, events::terminated(result));
+    ExitResult reported = result;
+    // The driver of items measures every supervised task, whose events must stay as in Nomad.
+    if (task_->driver != model::kUserDriver) {
+        reported.stdout_bytes.reset();
+    }
+    add_event(c, events::terminated(reported));
     // The record with this end is written before the driver forgets it: effects are carried out in
     // that order.
     call(c, CallDestroy{});
