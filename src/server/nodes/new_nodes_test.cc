@@ -101,6 +101,16 @@ TEST_F(NewNodes, BeginWhatGoesOn) {
     EXPECT_EQ(on(join(3)), (std::map<std::string, int>{{"agent", 1}, {"scan", 1}}));
 }
 
+TEST_F(NewNodes, GetAJobThatOvertakesTheirRegistration) {
+    cluster.log_delay = [] { return seconds(1); };
+    const FakeNode& late = join(3);
+    cluster.log_delay = nullptr;
+    ASSERT_EQ(cluster.snapshot().node(late.node.id), nullptr);
+    cluster.run_job(make_job("agent", "system", 1));
+    cluster.advance(minutes(1));
+    EXPECT_EQ(on(late), (std::map<std::string, int>{{"agent", 1}}));
+}
+
 TEST_F(NewNodes, BeginTheNewestOfRunsThatOverlap) {
     end_after(minutes(10));
     cluster.run_job(every_minute("sweep"));

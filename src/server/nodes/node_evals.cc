@@ -113,6 +113,21 @@ std::vector<model::Evaluation> node_evaluations(
     return evals;
 }
 
+std::vector<model::Evaluation> newer_system_job_evaluations(
+    const state::Snapshot& snapshot, Index index, WallTime wall, Rng& rng
+) {
+    std::vector<model::Evaluation> evals;
+    if (snapshot.table_index({state::TableId::Jobs}) <= index) {
+        return evals;
+    }
+    for (const state::JobRow& row : snapshot.jobs()) {
+        if (row.job->job_modify_index > index && covers_nodes(*row.job)) {
+            evals.push_back(job_evaluation(*row.job, "node-update", wall, rng));
+        }
+    }
+    return evals;
+}
+
 std::vector<model::Evaluation> changed_node_evaluations(
     const state::Snapshot& snapshot,
     const model::Node& before,

@@ -34,6 +34,11 @@ std::vector<model::Evaluation> changed_node_evaluations(
     Rng& rng
 );
 
+/// Returns evaluations for the system jobs that were registered or changed after `index`.
+std::vector<model::Evaluation> newer_system_job_evaluations(
+    const state::Snapshot& snapshot, Index index, WallTime wall, Rng& rng
+);
+
 /// A pending evaluation of the job.
 model::Evaluation job_evaluation(
     const model::Job& job, std::string_view triggered_by, WallTime wall, Rng& rng

@@ -6,6 +6,7 @@
 #include "server/nodes/node_evals.h"
 #include "server/nodes/node_probes.h"
 #include "server/nodes/requeued_items.h"
+#include "state/commands/eval.h"
 #include "state/commands/node.h"
 #include "state/features.h"
 #include "state/queries/network.h"
@@ -258,7 +259,7 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
     command.node = std::move(node);
     session.stage = session.stage == Stage::Live ? Stage::Live : Stage::Registering;
     const std::uint64_t tag = next_tag_++;
-    registrations_[tag] = {id};
+    registrations_[tag] = {id, at.snapshot.index()};
     out_.commands.emplace_back(tag, state::make_command(command, at.wall, at.rng.next()));
 }
 
@@ -611,6 +612,18 @@ void NodeStreams::propose_reports(const Now& at) {
 void NodeStreams::finished(std::uint64_t tag, const Result<Index>& result, const Now& at) {
     if (const auto found = registrations_.find(tag); found != registrations_.end()) {
         const SessionId id = found->second.session;
+        // A job that was registered in the meantime may have been evaluated without this node.
+        if (auto evals = newer_system_job_evaluations(
+                at.snapshot, found->second.evaluated_at, at.wall, at.rng
+            );
+            result && !evals.empty()) {
+            out_.commands.emplace_back(
+                next_tag_++,
+                state::make_command(
+                    state::commands::EvalUpsert{std::move(evals)}, at.wall, at.rng.next()
+                )
+            );
+        }
         registrations_.erase(found);
         if (!sessions_.contains(id)) {
             return;

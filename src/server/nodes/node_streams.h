@@ -198,6 +198,8 @@ private:
     };
     struct Registration {
         SessionId session;
+        /// The index of the state from which its evaluations were made.
+        Index evaluated_at{};
     };
     /// What one node said at once; acknowledged when all of it is in the state.
     struct ReportBatch {

@@ -115,6 +115,8 @@ def test_a_system_update_does_not_blame_room_for_an_agent_that_is_down():
         server = cluster.start_servers(1)[0]
         node = cluster.start_clients(1)[0]
         server.api().wait_leader()
+        # A system job gets no deployment while there is no node.
+        server.api().wait("the node", "/v1/nodes", lambda nodes: [one["Status"] for one in nodes] == ["ready"])
         jobs = [{**service("agent", memory, Migrate=None, Update={"MinHealthyTime": S}), "Type": "system"} for memory in (32, 33)]
         deploy(server.api(), jobs[0])
         node.kill()
