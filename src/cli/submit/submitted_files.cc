@@ -48,13 +48,15 @@ Result<std::vector<std::string>> glob_own_files(
 ) {
     std::set<std::string> hidden;
     std::set<std::string> virtualenvs;
+    // A pattern of fixed depth, such as envs/*/bin/python, does not reach packages by accident.
+    const bool is_recursive = pattern.contains("**");
     const auto may_enter = [&](const std::string& path) {
         const std::filesystem::path entry = std::filesystem::path(directory) / path;
         const bool is_hidden = entry.filename().native().starts_with('.');
         if (entry.filename() == ".git" || entry.filename() == kEditedResultsDirectory) {
             return false;
         }
-        if (io::exists(entry / "pyvenv.cfg")) {
+        if ((is_recursive || is_hidden) && io::exists(entry / "pyvenv.cfg")) {
             // A shell's wildcards skip a hidden one too.
             if (!is_hidden) {
                 virtualenvs.insert(path);
@@ -69,7 +71,7 @@ Result<std::vector<std::string>> glob_own_files(
     NL_TRY(auto paths, glob_paths(directory, pattern, may_enter));
     if (!virtualenvs.empty()) {
         context.ui().warn(fmt::format(
-            "Wildcards do not enter a virtualenv, such as {}. To include it, name it in a pattern.",
+            "A pattern with ** leaves out a virtualenv, such as {}. To include it, name it.",
             one_line(*virtualenvs.begin(), kSubmittedPathWidth)
         ));
     }

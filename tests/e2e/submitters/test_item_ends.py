@@ -86,9 +86,11 @@ def test_wildcards_leave_virtualenvs_and_git_alone(agent, tmp_path):
         said = here(agent, "-each", pattern, "echo {} >> seen", cwd=tmp_path).stderr
         return set((tmp_path / "seen").read_text().split()), said
 
-    for pattern in ("**/*.csv", "*/*.csv"):
+    for pattern in ("**/*.csv", "*/**/*.csv"):
         found, said = inputs(pattern)
         assert found == set(files[:3]) and "hidden directories, such as .cache/c.csv" in said and "virtualenv, such as env." in said
+    found, said = inputs("*/*.csv")
+    assert found == {*files[:3], "env/f.csv"} and "virtualenv" not in said
     found, said = inputs("{.venv,.cache}/*.csv")
     assert found == {".venv/e.csv", ".cache/c.csv"} and "hidden" not in said
 
