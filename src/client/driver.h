@@ -165,6 +165,9 @@ struct TaskSpec {
     std::int64_t shm_bytes{};
     /// If it is not 0, `cores` are not exclusive, and this is model::ItemCores::weight.
     std::int64_t item_weight{};
+    /// A sidecar of this main task gets its `kill_signal` early in a shutdown. The task may need the
+    /// sidecar to save its work, so it must be told at the same time.
+    bool stops_with_sidecar{};
     NL_FIELDS(
         TaskSpec,
         (1, id),
@@ -199,7 +202,8 @@ struct TaskSpec {
         (30, is_batch),
         (31, stops_on_oom),
         (32, shm_bytes),
-        (33, item_weight)
+        (33, item_weight),
+        (34, stops_with_sidecar)
     )
 };
 

@@ -57,7 +57,7 @@ public:
     void list(OnList done);
     /// Ends supervisor and guardian; fails while a task runs.
     void shutdown(OnDone done);
-    /// Stops all tasks if one has a kill signal, for a shutdown. Fails while one of them runs.
+    /// Stops the tasks that have a kill signal, for a shutdown. Fails while one of them runs.
     void interrupt(OnDone done);
 
     /// Of the last greeting; 0 before.

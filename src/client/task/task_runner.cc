@@ -250,6 +250,12 @@ void TaskRunner::start(RunnerContext& c) {
     spec_.job_submitted = alloc_->job->submit_time;
     spec_.kill_timeout = kill_timeout(c);
     spec_.kill_signal = task_->kill_signal.empty() ? 0 : stop_signal();
+    const auto is_sidecar_with_signal = [](const model::Task& task) {
+        return task.lifecycle && task.lifecycle->sidecar &&
+               parse_signal(task.kill_signal).value_or(kSigTerm) != kSigTerm;
+    };
+    spec_.stops_with_sidecar =
+        !task_->lifecycle && std::ranges::any_of(group_->tasks, is_sidecar_with_signal);
     spec_.is_batch = model::runs_to_completion(*alloc_->job, *group_) &&
                      !restarts_on_success(*alloc_->job, *group_, *task_);
     if (alloc_->job->meta.contains(model::kSubmittedMeta)) {

@@ -229,6 +229,9 @@ void Supervised::start(
     spec.id = task.id.str();
     spec.kill_timeout_ns = task.kill_timeout.ns;
     spec.kill_signal = task.kill_signal == SIGTERM ? 0 : task.kill_signal;
+    if (spec.kill_signal == 0 && task.stops_with_sidecar) {
+        spec.kill_signal = SIGTERM;
+    }
     if (spec.owned_cgroups.empty() && !spec.borrowed_cgroups) {
         // The driver's own settings need the controllers that these enable.
         const auto own = std::exchange(spec.cgroup_settings, {});

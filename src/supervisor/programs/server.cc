@@ -182,34 +182,24 @@ void Server::pump(Task& task, LogStream& stream, Source source) {
     }
 }
 
-void Server::interrupt(Task& task, std::int64_t now) {
-    if (task.state == Task::State::Exited || task.kill_at_ns != 0) {
-        return;
-    }
-    task.is_interrupted = true;
-    task.kill_at_ns = now + task.kill_timeout_ns;
-    timed_.insert(task.serial);
-    if (task.kill_signal == 0) {
-        signal_all(task, SIGTERM);
-    } else {
-        syscall(SYS_pidfd_send_signal, task.pidfd, static_cast<int>(task.kill_signal), nullptr, 0);
-    }
-}
-
-// The machine sends SIGTERM only after the agent has waited for these tasks. The others may need
-// them until they have exited themselves, so they get that signal now too.
 bool Server::interrupt_tasks(std::int64_t now) {
-    bool has_kill_signal = false;
-    for (const auto& [serial, task] : tasks_) {
-        has_kill_signal |= task->state != Task::State::Exited && task->kill_signal != 0;
-    }
     bool is_any_running = false;
     for (const auto& [serial, task] : tasks_) {
-        if (has_kill_signal && (task->kill_signal != 0 || task->kill_timeout_ns > 0)) {
-            interrupt(*task, now);
+        if (task->state == Task::State::Exited || task->kill_signal == 0) {
+            continue;
         }
-        const bool is_awaited = task->is_interrupted || task->kill_signal != 0;
-        is_any_running |= is_awaited && task->state != Task::State::Exited;
+        is_any_running = true;
+        if (task->kill_at_ns == 0) {
+            task->is_interrupted = true;
+            task->kill_at_ns = now + task->kill_timeout_ns;
+            timed_.insert(serial);
+            const int number = static_cast<int>(task->kill_signal);
+            if (number == SIGTERM) {
+                signal_all(*task, number);
+            } else {
+                syscall(SYS_pidfd_send_signal, task->pidfd, number, nullptr, 0);
+            }
+        }
     }
     return is_any_running;
 }
@@ -221,10 +211,8 @@ void Server::hurry_shutdown(std::int64_t now) {
     if (is_idle()) {
         leave();
     }
+    interrupt_tasks(now);
     for (const auto& [serial, task] : tasks_) {
-        if (task->kill_signal != 0) {
-            interrupt(*task, now);
-        }
         if (task->state != Task::State::Exited && task->kill_at_ns == 0 &&
             task->kill_timeout_ns > 0) {
             task->kill_at_ns = now + task->kill_timeout_ns;

@@ -8,6 +8,8 @@ from engines import IMAGE, RealEngine, usable
 from harness import DEADLINE, Cluster, until
 
 needs_docker = pytest.mark.skipif(bool(usable("docker")), reason=usable("docker"))
+SIDECAR = {"Lifecycle": {"Hook": "prestart", "Sidecar": True}}
+SIGNAL = {"KillSignal": "SIGUSR1"}
 EXITS_ON_SIGNALS = 'trap "exit 0" TERM USR2; echo up; sleep 1000 & wait'
 
 
@@ -34,6 +36,12 @@ def register(agent, name, script, driver="docker", kind="service", group=None, *
     task = {"Name": "t", "Driver": driver, "Config": config, **settings}
     agent.api().put("/v1/jobs", {"Job": {"ID": name, "Type": kind, "TaskGroups": [{"Name": "g", "Tasks": [task], **(group or {})}]}})
     until(f"{name} to start", lambda: printed(agent, name, "up"))
+
+
+def noting_task(name, path, settings=None):
+    """Returns a task that creates the files PATH.up when it starts, and PATH.stopped when it is told to stop."""
+    script = f"trap 'touch {path}.stopped; exit 0' TERM USR1; touch {path}.up; echo up; sleep 1000 & wait"
+    return {"Name": name, "Driver": "raw_exec", "Config": {"command": "/bin/sh", "args": ["-c", script]}, **(settings or {})}
 
 
 def container_of(engine, agent, job):
@@ -90,6 +98,9 @@ def test_a_container_that_finishes_without_noticing_the_stop_signal_succeeds(doc
 
 
 def test_a_shutdown_sends_kill_signals_and_starts_spares_but_a_restart_does_neither(tmp_path, monkeypatch):
+    def stopped():
+        return {path.stem for path in tmp_path.glob("*.stopped")}
+
     state = tmp_path / "state"
     state.write_text("running\n")
     (tmp_path / "systemctl").write_text(f"#!/bin/sh\ncat {state}\n")
@@ -102,8 +113,11 @@ def test_a_shutdown_sends_kill_signals_and_starts_spares_but_a_restart_does_neit
         register(server, "site", EXITS_ON_SIGNALS, "raw_exec", group={"Disconnect": {"Spare": True}})
         slow = f"trap 'touch {tmp_path}/signaled; until test -e {tmp_path}/saved; do sleep 0.1; done; exit 0' USR1; echo up; sleep 1000 & wait"
         register(server, "slow", slow, "raw_exec", "batch", KillSignal="SIGUSR1", KillTimeout=30 * 10**9)
-        plain = f"trap 'touch {tmp_path}/terminated; exit 0' TERM; echo up; sleep 1000 & wait"
-        register(server, "plain", plain, "raw_exec", "batch")
+        register(server, "plain", noting_task("t", tmp_path / "plain")["Config"]["args"][1], "raw_exec", "batch")
+        for name, tasks in {"early": [noting_task("t", tmp_path / "early-main"), noting_task("side", tmp_path / "early-sidecar", SIDECAR | SIGNAL)],
+                            "late": [noting_task("t", tmp_path / "late-main", SIGNAL), noting_task("side", tmp_path / "late-sidecar", SIDECAR)]}.items():
+            server.api().put("/v1/jobs", {"Job": {"ID": name, "TaskGroups": [{"Name": "g", "Tasks": tasks}]}})
+        until("the tasks with sidecars", lambda: len(list(tmp_path.glob("*.up"))) == 5)
         cluster.start_clients(1)
         server.api().wait("two nodes", "/v1/nodes", lambda nodes: [one["Status"] for one in nodes] == ["ready"] * 2)
         node.terminate()
@@ -115,10 +129,11 @@ def test_a_shutdown_sends_kill_signals_and_starts_spares_but_a_restart_does_neit
         node.popen.terminate()
         server.api().wait_allocs("site", lambda found: [one["ClientStatus"] for one in found] == ["running"] * 2)
         until("the kill signal", (tmp_path / "signaled").exists)
-        until("the other task to be told while the first still runs", (tmp_path / "terminated").exists)
+        until("a sidecar's main task to stop with it", lambda: stopped() >= {"early-main", "early-sidecar", "late-main"})
         assert node.alive()
         (tmp_path / "saved").touch()
         node.popen.wait(DEADLINE)
+        assert stopped() == {"early-main", "early-sidecar", "late-main"}
         state.write_text("running\n")
         node.start()
         until("the interrupted task to run again", lambda: printed(server, "slow", "up") == 2)
