@@ -3,7 +3,6 @@
 #include "agent/backups/restore_files.h"
 #include "agent/backups/store_check.h"
 #include "agent/backups/store_listing.h"
-#include "agent/backups/store_mark.h"
 #include "agent/http/buffered_response.h"
 #include "api/backups/backup_status.h"
 #include "api/backups/store_identity.h"
@@ -118,13 +117,13 @@ Result<void> BackupRun::back_up(WallTime started) {
     }
     store_version_ = api::store_version(context().state);
     NL_TRY(const api::OutputStoreConfig config, api::backup_store(context()));
-    NL_TRY(const LayerStore store, prepare_store(config));
+    NL_TRY(const LayerStore store, prepare_store(config, StoreUse::BackUp));
     BackupArchive archive = open_archive(store);
     NL_TRY_VOID(archive.objects());
     const std::string id = api::cluster_backup_id(started);
     const std::size_t volumes = back_up_volumes(id);
     // The volumes may have taken hours.
-    NL_TRY_VOID(check_store(config));
+    NL_TRY_VOID(check_store(config, StoreUse::BackUp));
     NL_TRY(BackupManifest manifest, back_up_state(archive, id));
     manifest.store_volume = config.volume;
     NL_TRY(const std::size_t images, back_up_images(archive, manifest));
@@ -183,7 +182,9 @@ Result<void> BackupRun::run_for_state(const std::string& id) {
 Result<void> BackupRun::back_up_only_state(const std::string& id) {
     store_version_ = api::store_version(context().state);
     NL_TRY(const api::OutputStoreConfig config, api::backup_store(context()));
-    NL_TRY(const LayerStore store, prepare_store(config));
+    // Nobody has asked for this backup, and the share may not be mounted yet. A mark would make
+    // the empty mount point the store.
+    NL_TRY(const LayerStore store, prepare_store(config, StoreUse::Watch));
     BackupArchive archive = open_archive(store);
     NL_TRY(BackupManifest manifest, back_up_state(archive, id));
     manifest.store_volume = config.volume;
@@ -193,7 +194,7 @@ Result<void> BackupRun::back_up_only_state(const std::string& id) {
     return {};
 }
 
-Result<LayerStore> BackupRun::prepare_store(const api::OutputStoreConfig& config) {
+Result<LayerStore> BackupRun::prepare_store(const api::OutputStoreConfig& config, StoreUse use) {
     NL_TRY(
         LayerStore store,
         open_layer_store(context(), parts_.images, parts_.is_cancelled, kBackupTransferRetry)
@@ -207,7 +208,7 @@ Result<LayerStore> BackupRun::prepare_store(const api::OutputStoreConfig& config
             config.volume
         );
     }
-    NL_TRY_VOID(check_store(config));
+    NL_TRY_VOID(check_store(config, use));
     // The state must contain the key of volume backups, so that the recovery key covers them.
     NL_TRY_VOID(execute(api::change_backup_keys(
         context(),
@@ -235,14 +236,14 @@ Result<void> BackupRun::commit(
     return {};
 }
 
-Result<void> BackupRun::check_store(const api::OutputStoreConfig& config) {
+Result<void> BackupRun::check_store(const api::OutputStoreConfig& config, StoreUse use) {
     const auto directory = parts_.images.volumes.find(config.volume);
     const api::Context now = context();
     if (directory == parts_.images.volumes.end() || !now.state) {
         return {};
     }
     NL_TRY(const api::StoreIdentity identity, api::store_identity(now));
-    const auto seen = observe_store(directory->second, parts_.data_dir, identity, StoreUse::BackUp);
+    const auto seen = observe_store(directory->second, parts_.data_dir, identity, use);
     NL_TRY_VOID(execute(api::record_store_observation(
         api::kLeaderObserver,
         seen,

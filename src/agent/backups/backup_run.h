@@ -3,6 +3,7 @@
 // backups, then the state and the images. All calls block.
 
 #include "agent/backups/backup_archive.h"
+#include "agent/backups/store_mark.h"
 #include "agent/config/features/image_settings.h"
 #include "agent/http/api_pump.h"
 #include "agent/images/layer_store.h"
@@ -34,14 +35,14 @@ private:
     Result<void> back_up(WallTime started);
     Result<void> back_up_only_state(const std::string& id);
     /// Opens and checks the store, and makes sure that the state has the key of volume backups.
-    Result<LayerStore> prepare_store(const api::OutputStoreConfig& config);
+    Result<LayerStore> prepare_store(const api::OutputStoreConfig& config, StoreUse use);
     BackupArchive open_archive(const LayerStore& store) const;
     /// Completes the backup, and checks that a restore would find it.
     static Result<void> commit(
         BackupArchive& archive, const std::string& id, const BackupManifest& manifest
     );
     /// Fails if the store is a directory, and not the one that the cluster has used.
-    Result<void> check_store(const api::OutputStoreConfig& config);
+    Result<void> check_store(const api::OutputStoreConfig& config, StoreUse use);
     /// Returns the number of volumes that were backed up.
     std::size_t back_up_volumes(const std::string& id);
     Result<void> back_up_volume(const server::BackupVolume& volume, const std::string& id);

@@ -85,7 +85,8 @@ Result<std::vector<std::string>> backups_in_store(
     std::vector<std::string> out;
     if (const auto cluster = cluster_backup_record(context)) {
         for (const std::string& id : cluster->backups) {
-            if (id > cluster_backup_id(WallTime{since})) {
+            // A backup of only the state may have gone into an empty mount point.
+            if (id > cluster_backup_id(WallTime{since}) && id > cluster->state_backup) {
                 out.push_back("_cluster/*/backups/" + id);
             }
         }
