@@ -200,13 +200,19 @@ public:
             job_group(job_of(first), first["TaskGroup"].text())["Update"]["Canary"].integer() > 0) {
             context_.ui().warn("Each allocation stops before it starts again. -rolling avoids that.");
         }
+        // Whoever asks for all at once accepts the outage, and may need it to clear a stale lock.
+        const bool is_one_batch = plan_.percent
+                                      ? plan_.batch_size >= 100
+                                      : plan_.batch_size >= std::max<std::size_t>(chosen.size(), 2);
         if (plan_.percent) {
             plan_.batch_size = (chosen.size() * plan_.batch_size + 99) / 100;
         }
         head(fmt::format(
             "Restarting {}", plural(static_cast<std::int64_t>(chosen.size()), "allocation")
         ));
-        put_unhealthy_first(chosen, observe_allocations(all));
+        if (!is_one_batch) {
+            put_unhealthy_first(chosen, observe_allocations(all));
+        }
         return batches(chosen);
     }
 
@@ -283,6 +289,13 @@ private:
         return found == states_.end() ? outcome::InstanceState::Serving : found->second;
     }
 
+    bool has_serving(std::span<const Value* const> allocs, const std::string& group) const {
+        return std::ranges::any_of(allocs, [&](const Value* alloc) {
+            return Doc(*alloc)["TaskGroup"].text() == group &&
+                   state_of(alloc) == outcome::InstanceState::Serving;
+        });
+    }
+
     /// Restarting those costs no capacity, and shows whether a restart helps.
     void put_unhealthy_first(
         std::vector<const Value*>& chosen, const outcome::Allocations& allocs
@@ -329,11 +342,7 @@ private:
         }
         for (const auto& entry : leaving) {
             const std::string& group = entry.first;
-            const bool has_later_serving = std::ranges::any_of(later, [&](const Value* alloc) {
-                return Doc(*alloc)["TaskGroup"].text() == group &&
-                       state_of(alloc) == outcome::InstanceState::Serving;
-            });
-            if (replicated_.contains(group) && !has_later_serving) {
+            if (replicated_.contains(group) && !has_serving(later, group)) {
                 NL_TRY_VOID(await_other_instance(
                     context_,
                     api_,
@@ -370,7 +379,7 @@ private:
             }
             std::vector<Problem> here = restart_batch(batch);
             if (here.empty()) {
-                here = early_crashes(batch);
+                here = early_crashes(batch, rest);
             }
             all.insert(all.end(), here.begin(), here.end());
             if (rest.empty()) {
@@ -535,11 +544,18 @@ private:
 
     /// Watches the first batch of each group of a service. What crashes those tasks, such as a
     /// wrong configuration file, would also crash the rest.
-    std::vector<Problem> early_crashes(std::span<const Value* const> batch) {
+    std::vector<Problem> early_crashes(
+        std::span<const Value* const> batch, std::span<const Value* const> later
+    ) {
         std::vector<Doc> watched;
         for (const Value* item : batch) {
             const Doc alloc(*item);
             const std::string type = job_of(alloc)["Type"].text();
+            // An instance that was crashing anyway says nothing about the restart of the others.
+            if (state_of(item) == outcome::InstanceState::Crashed &&
+                has_serving(later, alloc["TaskGroup"].text())) {
+                continue;
+            }
             if ((type == "service" || type == "system") && !context_.on("reschedule") &&
                 watched_groups_.insert(alloc["TaskGroup"].text()).second) {
                 watched.push_back(alloc);
