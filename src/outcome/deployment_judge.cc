@@ -14,6 +14,8 @@ namespace {
 /// How long a version may stay unplaced, listen on the wrong port or reject its health check.
 constexpr Duration kRolloutGracePeriod = seconds(10);
 constexpr std::int64_t kRestartsMax = 3;
+/// Separate failures of a check add up only after this many recoveries, when it is flapping.
+constexpr int kCheckRecoveriesMax = 2;
 constexpr Duration kChecksMatterAfter = seconds(2);
 /// The output of a program that has not responded for this long is shown, and one that has returned
 /// status 500 throughout has failed.
@@ -223,10 +225,10 @@ DeploymentJudge::Problem DeploymentJudge::problem_of(
             failing_.insert(alloc.id);
             return problem_of_check(alloc, *check, is_lost);
         }
-        failing_.erase(alloc.id);
-        // Separate failures must not add up.
-        const std::string timers = check_timers_of(alloc);
-        std::erase_if(since_, [&](const auto& timer) { return timer.first.starts_with(timers); });
+        if (failing_.erase(alloc.id) > 0 && ++recoveries_[alloc.id] <= kCheckRecoveriesMax) {
+            const std::string own = check_timers_of(alloc);
+            std::erase_if(since_, [&](const auto& timer) { return timer.first.starts_with(own); });
+        }
     }
     if (is_lost) {
         return DeploymentOutcome{

@@ -108,6 +108,8 @@ private:
     std::set<std::string> noted_;
     /// The allocations whose checks failed when they were last read.
     std::set<std::string> failing_;
+    /// How often each allocation's checks have passed after a failure.
+    Map<int> recoveries_;
     std::vector<Note> notes_;
 };
 
