@@ -77,7 +77,7 @@ def memory_of(agent, job):
 
 def test_items_are_pinned_to_the_cores_that_a_service_uses_too(agent):
     assert here(agent, "-wait", "-cpus", str(CORES), "nproc").stdout == f"{CORES}\n"
-    assert here(agent, "-wait", "nproc; cat /proc/self/oom_score_adj").stdout == "1\n1000\n"
+    assert here(agent, "-wait", "nproc; cat /proc/self/oom_score_adj").stdout == "1\n500\n"
 
 
 def test_the_weight_of_the_items_follows_their_number(agent, cgroups, tmp_path):
