@@ -65,6 +65,8 @@ void add_batch_capacity(const model::Node& node, const Context& context, Value::
     }
     out["Cores"] = cpu.total_cpu_cores;
     out["SharesCores"] = shares_cores;
+    out["HasItemOptions"] = state::has_item_cores(context.state) &&
+                            node.attributes.contains(model::kItemCoresAttribute);
     out["FreeCores"] = shares_cores ? unreserved_cores : std::min(unreserved_cores, idle_cores);
     out["FreeMemoryMB"] = capacity.memory.at(place) - held.sum.memory_mb;
     out["FreeDiskMB"] = capacity.disk.at(place) - held.sum.disk_mb;

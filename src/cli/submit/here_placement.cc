@@ -151,7 +151,7 @@ Result<bool> narrow_nodes(
         );
     }
     if (options.needs_new_nodes()) {
-        std::erase_if(nodes, [](Doc node) { return !node["SharesCores"].flag(); });
+        std::erase_if(nodes, [](Doc node) { return !node["HasItemOptions"].flag(); });
     }
     if (nodes.empty()) {
         return failure(
@@ -225,11 +225,11 @@ Result<HerePlacement> place_here(const Context& context, Api& api, const HereOpt
     );
     if (runs_anywhere && options.needs_new_nodes()) {
         out.constraints.push_back(
-            any_of_constraint(std::string("attr.") + model::kItemCoresAttribute, {"true"})
+            any_of_constraint(std::string("attr.") + model::kItemCoresAttribute, {"true", "false"})
         );
     }
     if (given.millicores &&
-        std::ranges::none_of(nodes, [](Doc node) { return node["SharesCores"].flag(); })) {
+        std::ranges::none_of(nodes, [](Doc node) { return node["HasItemOptions"].flag(); })) {
         return failure(
             "a fraction for -cpus needs this release on the nodes and the servers, and then "
             "`{} cluster upgrade -finalize`",

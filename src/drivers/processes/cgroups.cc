@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -80,6 +81,23 @@ CgroupRoot find_cgroups(const std::string& parent) {
 CgroupRoot item_cgroups(CgroupRoot root) {
     root.parent += ".items";
     return root;
+}
+
+bool has_parent_limit(const CgroupRoot& root) {
+    // Without a limit, a file says "max" or -1, or in v1 has a number of bytes close to 2^63.
+    constexpr std::int64_t kUnlimited = std::int64_t{1} << 62;
+    const auto is_limited = [&](const std::string& file) {
+        const std::string controller = file.substr(0, file.find('.'));
+        const std::string mount =
+            root.mode == CgroupMode::V2 ? root.mount : fmt::format("{}/{}", kMount, controller);
+        const std::string text = line_of(fmt::format("{}/{}/{}", mount, root.parent, file));
+        const std::int64_t limit = std::strtoll(text.c_str(), nullptr, 10);
+        return limit > 0 && limit < kUnlimited;
+    };
+    constexpr std::array kLimitFiles{
+        "memory.max", "memory.high", "memory.limit_in_bytes", "cpu.max", "cpu.cfs_quota_us"
+    };
+    return root.mode != CgroupMode::None && std::ranges::any_of(kLimitFiles, is_limited);
 }
 
 CgroupRoot cgroups_of_instance(const CgroupRoot& root, const client::TaskId& id) {

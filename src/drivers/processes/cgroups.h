@@ -35,7 +35,9 @@ CgroupRoot find_cgroups(const std::string& parent);
 /// Returns the place of tasks with TaskSpec::item_weight. It is next to the other tasks' parent, so
 /// that its weight also counts against a container engine's cgroups.
 CgroupRoot item_cgroups(CgroupRoot root);
-/// Returns that place if the started instance is there, and otherwise `root`.
+/// Returns true if the administrator has limited the memory or the CPU time of all tasks.
+bool has_parent_limit(const CgroupRoot& root);
+/// Returns the place of the items if the started instance is there, and otherwise `root`.
 CgroupRoot cgroups_of_instance(const CgroupRoot& root, const client::TaskId& id);
 
 /// Adds the instance's group and its cpu weight to the spec, and the cores it begins on ("" for no

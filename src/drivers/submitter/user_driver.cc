@@ -93,7 +93,8 @@ public:
             {model::kTeamGroupAttribute, group_},
             {model::kAgentUidAttribute, allows_agent_user_ ? std::to_string(::geteuid()) : ""},
             {model::kUnenforcedAttribute, item_limits_.unenforced()},
-            {model::kItemCoresAttribute, "true"},
+            // Items that share cores are outside that cgroup, so they would escape its limit.
+            {model::kItemCoresAttribute, has_parent_limit(tasks().cgroups()) ? "false" : "true"},
             {model::kSharesAttribute, group_.empty() ? "" : network_mount_points()},
         };
         std::erase_if(attributes, [](const auto& one) { return one.second.empty(); });

@@ -59,7 +59,9 @@ std::size_t item_capacity(const state::Snapshot& snapshot, const model::TaskGrou
 }
 
 bool gives_item_cores(const state::Snapshot& snapshot, const model::Node& node) {
-    return state::has_item_cores(snapshot) && node.attributes.contains(model::kItemCoresAttribute);
+    const auto found = node.attributes.find(model::kItemCoresAttribute);
+    return state::has_item_cores(snapshot) && found != node.attributes.end() &&
+           found->second == "true";
 }
 
 void weigh_item_cores(

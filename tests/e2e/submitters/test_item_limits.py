@@ -80,6 +80,17 @@ def test_items_are_pinned_to_the_cores_that_a_service_uses_too(agent):
     assert here(agent, "-wait", "nproc; cat /proc/self/oom_score_adj").stdout == "1\n500\n"
 
 
+def test_items_stay_inside_a_parent_cgroup_that_has_a_limit(tmp_path):
+    with own_cgroups() as name, Cluster() as cluster:
+        is_v2 = Path("/sys/fs/cgroup/cgroup.controllers").exists()
+        limit = Path("/sys/fs/cgroup", f"{name}.slice/memory.max" if is_v2 else f"memory/{name}.slice/memory.limit_in_bytes")
+        limit.parent.mkdir()
+        limit.write_text("1G")
+        agent = cluster.ready(client=f'cgroup_parent = "{name}.slice"\n')
+        here(agent, "-wait", "-cpus", "0.5", "-stdout", "out", "cat /proc/self/cgroup", cwd=tmp_path)
+        assert f"/{name}.slice/" in (tmp_path / "out").read_text() and ".items" not in (tmp_path / "out").read_text()
+
+
 def test_the_weight_of_the_items_follows_their_number(agent, cgroups, tmp_path):
     def weight():
         for file, normal in ((f"cpu/{cgroups}.slice.items/cpu.shares", 1024), (f"{cgroups}.slice.items/cpu.weight", 100)):
