@@ -226,6 +226,22 @@ TEST_F(SharedMachine, ACrashedServiceKeepsItsRoomForAnHour) {
     EXPECT_EQ(running("sweep").size(), 2U);
 }
 
+TEST_F(SharedMachine, AServiceThatWasNeverHealthyKeepsNoRoom) {
+    start_one_node();
+    model::Job job = service({.cores = 1, .memory_mb = 100});
+    job.task_groups[0].update = model::UpdateStrategy{
+        .max_parallel = 1,
+        .health_check = "task_states",
+        .min_healthy_time = minutes(1),
+        .healthy_deadline = minutes(5),
+        .progress_deadline = minutes(10)
+    };
+    run(job);
+    run(sweep(5));
+    crash_service();
+    EXPECT_EQ(running("sweep").size(), 2U);
+}
+
 TEST_F(SharedMachine, AStoppedServiceKeepsNoRoom) {
     start_one_node();
     run(service({.cores = 1, .memory_mb = 100}));

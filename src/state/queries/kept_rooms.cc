@@ -33,6 +33,22 @@ WallTime time_of_last_exit(const AllocView& alloc) {
     return last.is_zero() ? WallTime{alloc.modify_time()} : last;
 }
 
+/// An experiment that has never worked has no room to lose.
+bool has_ever_served(const Snapshot& snapshot, const AllocView& alloc) {
+    for (const JobVersionRow& row : snapshot.job_versions(alloc.namespace_(), alloc.job_id())) {
+        if (row.job->stable) {
+            return true;
+        }
+    }
+    for (const AllocView other : snapshot.allocs_of_job(alloc.namespace_(), alloc.job_id())) {
+        // Outside a deployment, nothing may have judged it.
+        if (other.healthy().value_or(other.deployment_id().is_nil())) {
+            return true;
+        }
+    }
+    return false;
+}
+
 std::optional<KeptRoom> room_kept_by(
     const Snapshot& snapshot, const AllocView& failed, WallTime now
 ) {
@@ -49,7 +65,7 @@ std::optional<KeptRoom> room_kept_by(
             healthy = other;
         }
     }
-    // The hour of a failed canary, or of a service that was never healthy, starts with its release.
+    // The hour of a failed canary, or of an instance that was never healthy, starts with its release.
     const bool has_gone_down = healthy && healthy->client_terminal();
     const WallTime since =
         has_gone_down ? time_of_last_exit(*healthy) : WallTime{failed.job().submit_time};
@@ -75,7 +91,7 @@ std::vector<KeptRoom> kept_rooms(const Snapshot& snapshot, const Uuid& node, Wal
              OwnedKey::of(node, kLastUuid),
              [&](const AllocRow& row) { return row.node->id == node; }
          )) {
-        if (!is_instance_wanted(snapshot, failed)) {
+        if (!is_instance_wanted(snapshot, failed) || !has_ever_served(snapshot, failed)) {
             continue;
         }
         if (const auto room = room_kept_by(snapshot, failed, now)) {
