@@ -2,7 +2,6 @@
 
 #include "model/node_problems.h"
 #include "model/runs/steps.h"
-#include "model/runs/submitter.h"
 #include "server/backups/backup_jobs.h"
 #include "server/notifications/cluster_event_log.h"
 #include "server/verdicts/status_names.h"
@@ -177,19 +176,6 @@ void find_unplaced_backups(
             );
         }
     }
-}
-
-/// Such a job keeps its lost node disconnected, although no operator has asked for that.
-bool runs_submitter_job(const state::Snapshot& snapshot, const model::Node& node) {
-    for (const state::AllocView alloc : snapshot.allocs_of_node(node.id)) {
-        if (!alloc.client_terminal() &&
-            std::ranges::count(
-                alloc.group().tasks, std::string_view(model::kUserDriver), &model::Task::driver
-            ) > 0) {
-            return true;
-        }
-    }
-    return false;
 }
 
 Notice of_node(const model::Node& node) {
@@ -392,7 +378,9 @@ void NoticeFinder::find_in(
         if (node != nullptr && !change.deleted && !change.created && is_gone &&
             change.before != change.after && node->status == change.after) {
             Notice notice = of_node(*node);
-            notice.kind = runs_submitter_job(snapshot, *node) ? NoticeKind::NodeDown : notice.kind;
+            if (is_awaited_only_by_items(snapshot, *node)) {
+                notice.kind = NoticeKind::NodeDown;
+            }
             out.push_back(with_advice(std::move(notice), node_verdict(*node)));
         } else if (node != nullptr && change.capacity_changed &&
                    model::has_full_disk(node->attributes)) {

@@ -76,13 +76,17 @@ Condition job_condition(const model::Job& job, model::Subject subject, WallTime 
     return out;
 }
 
-Condition node_condition(model::Subject subject) {
+Condition node_condition(
+    const state::Snapshot& snapshot, const model::Node& node, model::Subject subject
+) {
     Condition out = condition_of_subject(ConditionKind::Node, std::move(subject));
     const std::string& cause = out.subject.verdict.cause;
     if (cause == verdicts::Cause::DriverBroken) {
         out.delay = condition_rule(ConditionKind::Machine).delay;
     } else if (const auto event = parse_notice_kind(cause)) {
-        out.notice.kind = *event;
+        const bool counts_as_down =
+            *event == NoticeKind::NodeDisconnected && is_awaited_only_by_items(snapshot, node);
+        out.notice.kind = counts_as_down ? NoticeKind::NodeDown : *event;
         out.is_announced = true;
     }
     return out;
@@ -184,7 +188,7 @@ std::vector<Condition> state_conditions(
             query.on_status(subject);
         }
         if (subject.verdict.problem) {
-            out.push_back(node_condition(std::move(subject)));
+            out.push_back(node_condition(snapshot, node, std::move(subject)));
         }
         add_machine_problems(snapshot, node, out);
     }

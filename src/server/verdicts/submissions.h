@@ -1,5 +1,5 @@
 #pragma once
-// Tells the failures that the user of `job submit -wait` sees from those that nobody does. Pure.
+// Decides how submitted jobs affect notifications. Their user sees a failure with `-wait`. Pure.
 
 #include "state/snapshot.h"
 
@@ -11,5 +11,9 @@ inline constexpr Duration kFailureSeenWithin = seconds(30);
 bool is_submitted_to_wait(const model::Job& job);
 /// Returns true if the command has shown the failure of the job's last allocations.
 bool is_failure_seen(const state::Snapshot& snapshot, const model::Job& job);
+
+/// Returns true if only jobs of `job submit -here` keep the lost node from being marked down. No
+/// operator has asked for that, so the notifications treat it as down.
+bool is_awaited_only_by_items(const state::Snapshot& snapshot, const model::Node& node);
 
 }  // namespace nl::server
