@@ -40,7 +40,8 @@ public:
     );
     /// Gives the image a private tag, because no registry may have it. Once its own tag moves, the
     /// containerd image store deletes it, and so does `docker image prune` in the classic store. An
-    /// image that was pulled here needs none.
+    /// image that was pulled here needs none. In the classic store, the tag waits until the image
+    /// has no other, because `docker image prune -a` would take that one away.
     void keep(const std::string& image_id, const std::string& name, const EngineCancel& stop);
     /// Returns when the user last tagged the image, which the engine has described in `details`.
     /// The engine also counts the private tag, so an old image would seem newer than a later build.
@@ -57,7 +58,8 @@ public:
     enum class Occasion : unsigned char { Timer, Deployment, Collection };
     /// Removes the private tags of spare images, oldest first, while the engine's disk is low. The
     /// timer removes only images that their registry still has, because the disk may recover. A
-    /// collection removes those from any disk.
+    /// collection removes those from any disk. The classic store keeps an image without a tag until
+    /// the user prunes it, so there the tags go at once, and needed images get theirs.
     void remove_spare(Occasion occasion, const EngineCancel& stop);
 
 private:
@@ -87,6 +89,11 @@ private:
         const std::string& tag,
         const EngineCancel& stop
     );
+    /// Returns true if the image may do without its private tag for now.
+    bool has_tag_in_classic_store(const std::string& image_id, const EngineCancel& stop) const;
+    void update_classic_tags(const EngineCancel& stop);
+    /// Requires the lock.
+    void forget_private_tag(const std::string& image_id, const std::string& tag);
     void load_tag_times();
     void load_needs();
     void save_needs() const;

@@ -45,6 +45,15 @@ bool is_on_low_disk(const std::string& directory) {
            disk_level(space_of(disk), std::nullopt, false) != DiskLevel::Sufficient;
 }
 
+bool has_classic_store(const Value& info) {
+    const auto names_containerd = [](const Value& pair) {
+        return pair.as_list() != nullptr &&
+               std::ranges::count(*pair.as_list(), Value("io.containerd.snapshotter.v1")) > 0;
+    };
+    return !info.is_null() &&
+           std::ranges::none_of(list_at(info, {"DriverStatus"}), names_containerd);
+}
+
 struct ListedImages {
     /// The repository that each private one stands for, if the user still has a tag in it.
     StringMap origins{};
@@ -95,11 +104,67 @@ void Images::keep(const std::string& image_id, const std::string& name, const En
             return;
         }
     }
+    if (has_tag_in_classic_store(image_id, stop)) {
+        return;
+    }
     if (const auto tagged = add_private_tag(image_id, repository, tag, stop); !tagged) {
         io::log_warn(
             "drivers", "cannot keep image {} for restarts: {}", name, tagged.error().message
         );
     }
+}
+
+bool Images::has_tag_in_classic_store(const std::string& image_id, const EngineCancel& stop) const {
+    const auto get = [&](const std::string& target) {
+        return engine_.call("GET", target, {}, kSpareImageCallTimeout, &stop).value_or(Value());
+    };
+    return !list_at(get("/images/" + percent_encode(image_id) + "/json"), {"RepoTags"}).empty() &&
+           has_classic_store(get("/info"));
+}
+
+void Images::update_classic_tags(const EngineCancel& stop) {
+    StringMap needed;
+    StringMap spares;
+    {
+        const std::scoped_lock lock(mutex_);
+        for (const auto& [id, is_needed] : is_needed_) {
+            if (is_needed || is_spare(id)) {
+                (is_needed ? needed : spares)[id] = private_tag_of(id);
+            }
+        }
+    }
+    const auto tag_as = [&](const std::string& id, const std::string& name) {
+        const std::size_t colon = name.rfind(':');
+        return add_private_tag(id, name.substr(0, colon), name.substr(colon + 1), stop).has_value();
+    };
+    std::string holder;
+    for (const auto& [id, name] : needed) {
+        holder = has_tag_in_classic_store(id, stop) || tag_as(id, name) ? id : holder;
+    }
+    for (const auto& [id, name] : spares) {
+        // Removing an image's last tag would delete the image, but moving that tag does not.
+        const std::string target = "/images/" + percent_encode(name);
+        const auto tagged = engine_.call("GET", target + "/json", {}, kSpareImageCallTimeout, &stop);
+        const bool is_absent = !tagged && tagged.error().code == ErrorCode::NotFound;
+        const bool may_go = tagged && (holder.empty() ? policy_.gc_image : tag_as(holder, name));
+        if (is_absent ||
+            (may_go && engine_.call("DELETE", target, {}, kSpareImageCallTimeout, &stop))) {
+            const std::scoped_lock lock(mutex_);
+            if (is_spare(id)) {
+                forget_private_tag(id, name);
+            }
+        }
+    }
+}
+
+void Images::forget_private_tag(const std::string& image_id, const std::string& tag) {
+    is_needed_.erase(image_id);
+    ours_[image_id].erase(tag);
+    if (ours_[image_id].empty()) {
+        ours_.erase(image_id);
+        unused_since_.erase(image_id);
+    }
+    save_record();
 }
 
 Result<void> Images::add_private_tag(
@@ -221,8 +286,10 @@ void Images::remove_spare(Occasion occasion, const EngineCancel& stop) {
     const bool is_requested = occasion == Occasion::Collection;
     const bool is_timer = occasion == Occasion::Timer;
     std::vector<SpareImage> spares;
+    bool has_needs = false;
     {
         const std::scoped_lock lock(mutex_);
+        has_needs = !is_needed_.empty();
         std::erase_if(probed_, [this](const std::string& id) { return !is_spare(id); });
         for (const auto& [id, since] : unused_since_) {
             if (is_spare(id) && !(is_timer && probed_.contains(id))) {
@@ -230,13 +297,21 @@ void Images::remove_spare(Occasion occasion, const EngineCancel& stop) {
             }
         }
     }
-    if (spares.empty() || !policy_.gc_image) {
+    if (spares.empty() && (is_timer || !has_needs)) {
         return;
     }
     const auto get = [&](const std::string& target) {
         return engine_.call("GET", target, {}, kSpareImageCallTimeout, &stop).value_or(Value());
     };
-    const std::string root = text_at(get("/info"), {"DockerRootDir"});
+    const Value info = get("/info");
+    if (has_classic_store(info)) {
+        update_classic_tags(stop);
+        return;
+    }
+    if (spares.empty() || !policy_.gc_image) {
+        return;
+    }
+    const std::string root = text_at(info, {"DockerRootDir"});
     const auto is_low = [&] {
         return is_on_low_disk(root) || is_on_low_disk(kSystemContainerdRoot);
     };
@@ -274,16 +349,9 @@ void Images::remove_spare(Occasion occasion, const EngineCancel& stop) {
         if (is_timer) {
             probed_.insert(one.id);
         }
-        if (!may_go || !is_spare(one.id) || !remove(one.id, one.tag)) {
-            continue;
+        if (may_go && is_spare(one.id) && remove(one.id, one.tag)) {
+            forget_private_tag(one.id, one.tag);
         }
-        is_needed_.erase(one.id);
-        ours_[one.id].erase(one.tag);
-        if (ours_[one.id].empty()) {
-            ours_.erase(one.id);
-            unused_since_.erase(one.id);
-        }
-        save_record();
     }
 }
 
