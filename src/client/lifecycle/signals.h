@@ -10,6 +10,7 @@ namespace nl::client {
 
 inline constexpr int kSigKill = 9;
 inline constexpr int kSigInt = 2;
+inline constexpr int kSigTerm = 15;
 
 /// "SIGTERM", "TERM" or "sigterm" -> 15. Errors: InvalidArgument, `invalid signal "x"`.
 Result<int> parse_signal(std::string_view name);
