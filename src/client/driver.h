@@ -165,8 +165,8 @@ struct TaskSpec {
     std::int64_t shm_bytes{};
     /// If it is not 0, `cores` are not exclusive, and this is model::ItemCores::weight.
     std::int64_t item_weight{};
-    /// A sidecar of this main task gets its `kill_signal` early in a shutdown. The task may need the
-    /// sidecar to save its work, so it must be told at the same time.
+    /// A sidecar of this main task gets its `kill_signal` early in a shutdown. The task may need
+    /// the sidecar to save its work, so it must be told at the same time.
     bool stops_with_sidecar{};
     NL_FIELDS(
         TaskSpec,

@@ -273,7 +273,9 @@ void ClientHostImpl::stop() {
         drivers_.registry().supervised().end_helpers();
     }
     if (is_shutting_down_ && !loop_.node().all_ended()) {
-        io::log_info("client", "waiting for the tasks with a kill_signal, up to their kill_timeout");
+        io::log_info(
+            "client", "waiting for the tasks with a kill_signal, up to their kill_timeout"
+        );
         drivers_.registry().supervised().interrupt_tasks();
     }
     drivers_.stop();

@@ -144,7 +144,8 @@ void Images::update_classic_tags(const EngineCancel& stop) {
     for (const auto& [id, name] : spares) {
         // Removing an image's last tag would delete the image, but moving that tag does not.
         const std::string target = "/images/" + percent_encode(name);
-        const auto tagged = engine_.call("GET", target + "/json", {}, kSpareImageCallTimeout, &stop);
+        const auto tagged =
+            engine_.call("GET", target + "/json", {}, kSpareImageCallTimeout, &stop);
         const bool is_absent = !tagged && tagged.error().code == ErrorCode::NotFound;
         const bool may_go = tagged && (holder.empty() ? policy_.gc_image : tag_as(holder, name));
         if (is_absent ||

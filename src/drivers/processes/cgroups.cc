@@ -1,6 +1,7 @@
 #include "drivers/processes/cgroups.h"
 
 #include "base/bytes.h"
+#include "drivers/processes/cgroup_controllers.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -11,7 +12,6 @@
 #include <filesystem>
 #include <fstream>
 #include <sstream>
-#include "drivers/processes/cgroup_controllers.h"
 
 namespace nl::drivers {
 namespace {

@@ -18,8 +18,9 @@ namespace {
 
 /// The exec driver has the same limit.
 constexpr std::string_view kMemberProcessesMax = "8192";
-/// If the machine runs out of memory, the kernel counts an item as larger by half of that memory. It
-/// goes before a service, but a process that has filled the machine does not empty a whole array.
+/// If the machine runs out of memory, the kernel counts an item as larger by half of that memory.
+/// It goes before a service, but a process that has filled the machine does not empty a whole
+/// array.
 constexpr std::int64_t kItemOomScoreAdj = 500;
 
 void require_cgroup_setting(

@@ -65,7 +65,8 @@ std::optional<KeptRoom> room_kept_by(
             healthy = other;
         }
     }
-    // The hour of a failed canary, or of an instance that was never healthy, starts with its release.
+    // The hour of a failed canary, or of an instance that was never healthy, starts with its
+    // release.
     const bool has_gone_down = healthy && healthy->client_terminal();
     const WallTime since =
         has_gone_down ? time_of_last_exit(*healthy) : WallTime{failed.job().submit_time};
