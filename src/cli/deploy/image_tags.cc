@@ -252,8 +252,15 @@ Result<ImagePins> resolve_images(
 
 Result<void> check_pinned_images_exist(const Context& context, Api& api, Doc target, Doc current) {
     StringMap names;
-    for (const Doc task : tasks_of_job(target)) {
-        names[pin_of_task(task)] = task["Config"]["image"].text();
+    for (const Doc group : target["TaskGroups"].list()) {
+        // A rollback repeats no migration.
+        const bool is_step = target["Type"].text() == "service" && group["Type"].text() == "batch";
+        if (is_step || group["Count"].integer() == 0) {
+            continue;
+        }
+        for (const Doc task : group["Tasks"].list()) {
+            names[pin_of_task(task)] = task["Config"]["image"].text();
+        }
     }
     names.erase("");
     std::set<std::string> current_pins;

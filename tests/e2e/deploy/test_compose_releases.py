@@ -224,6 +224,16 @@ def test_a_release_keeps_what_the_cluster_has_changed_and_names_what_it_takes_aw
 
 
 @long_test
+def test_a_rollback_needs_no_image_for_a_migration(project):
+    for mode in ("good", "bad"):
+        project.host.make_image(f"local/migrate:{mode}", mode)
+        project.write(migrate={"image": f"local/migrate:{mode}", "command": ["true"]}, web=WEB | {"environment": {"MODE": mode}})
+        project.deploy()
+    project.host.docker("rmi", "--force", project.host.docker("images", "--quiet", "local/migrate:good").strip())
+    project.cli("job", "rollback", project.job)
+    assert project.inside("web", "echo $MODE") == "good\n"
+
+
 def test_a_deleted_value_returns_with_a_rollback_or_with_var_set(project):
     project.write({".env": "KEY=first\nMODE=one\n"}, worker={"image": "local/app:1", "env_file": ".env"})
     project.deploy()
