@@ -6,6 +6,7 @@
 #include "cli/requests/wait.h"
 #include "detect/startup_advice.h"
 #include "outcome/deployment_judge.h"
+#include "outcome/task_failures.h"
 #include "release/job_outline.h"
 
 #include <algorithm>
@@ -586,14 +587,27 @@ Result<void> check_still_running(Api& api, Doc job) {
     }
     // An allocation counts as running between the crashes of its task.
     NL_TRY(const Value verdict, api.find_if_allowed({"job", id, "verdict"}));
-    if (job["Type"].text() == "service" && Doc(verdict)["Word"].text() == "failing") {
-        return failure(
-            "job {0} is failing: {1}. More: nomad-lite explain {0}",
-            id,
-            Doc(verdict)["Reason"].text()
-        );
+    if (job["Type"].text() != "service" || Doc(verdict)["Word"].text() != "failing") {
+        return {};
     }
-    return {};
+    // The status also counts the crashes before a repair, which the deployment's success outweighs.
+    NL_TRY(const Value deployment, api.find_if_allowed({"job", id, "deployment"}));
+    const auto has_run_since_success = [&](const outcome::Allocation& alloc) {
+        const WallTime success{Doc(deployment)["ModifyTime"].integer()};
+        const auto has_run = [&](const outcome::Task& task) {
+            return task.started_at < success && !outcome::is_between_crashes(task);
+        };
+        return !alloc.is_wanted || alloc.has_successor ||
+               (alloc.status != outcome::Allocation::Status::Failed &&
+                std::ranges::all_of(alloc.tasks, has_run));
+    };
+    if (Doc(deployment)["Status"].text() == "successful" &&
+        std::ranges::all_of(observe_allocations(allocs), has_run_since_success)) {
+        return {};
+    }
+    return failure(
+        "job {0} is failing: {1}. More: nomad-lite explain {0}", id, Doc(verdict)["Reason"].text()
+    );
 }
 
 Result<void> follow_version(

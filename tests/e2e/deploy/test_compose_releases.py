@@ -234,6 +234,15 @@ def test_a_rollback_needs_no_image_for_a_migration(project):
     assert project.inside("web", "echo $MODE") == "good\n"
 
 
+@long_test
+def test_deploy_succeeds_after_var_set_has_repaired_the_release(project):
+    project.write({".env": "A=1\n"}, web={"image": "local/app:1", "restart": "always", "env_file": ".env", "command": ["sh", "-c", '[ -n "$$KEY" ] && serve']})
+    project.deploy(code=1)
+    project.cli("var", "set", f"nomad/jobs/{project.job}", "KEY=set")
+    until("the approval", lambda: project.site.server.api(f"/v1/job/{project.job}")["Stable"])
+    assert "Nothing has changed" in project.deploy()
+
+
 def test_a_deleted_value_returns_with_a_rollback_or_with_var_set(project):
     project.write({".env": "KEY=first\nMODE=one\n"}, worker={"image": "local/app:1", "env_file": ".env"})
     project.deploy()
