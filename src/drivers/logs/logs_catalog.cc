@@ -86,6 +86,11 @@ std::int64_t bytes_in(const std::string& kept, const std::vector<std::string>& t
     return bytes;
 }
 
+/// A full disk does not override what a job has asked for, as it does the node's defaults.
+bool has_own_retention(const protocol::KeptLogs& about) {
+    return about.keep_for || about.keep_runs;
+}
+
 }  // namespace
 
 LogCatalog::LogCatalog(std::string alloc_root, const Rules& rules)
@@ -241,6 +246,7 @@ std::vector<Uuid> LogCatalog::unwanted(WallTime now, std::int64_t bytes_max) con
     std::map<std::pair<std::string, std::string>, std::int64_t> runs;
     std::vector<RetainedLog> wanted;
     std::vector<std::pair<Uuid, bool>> all;
+    const bool frees_disk = bytes_max < rules_.keep_bytes;
     // Newest first.
     for (auto at = order_.rbegin(); at != order_.rend(); ++at) {
         const protocol::KeptLogs& about = retained_.at(at->second);
@@ -248,6 +254,10 @@ std::vector<Uuid> LogCatalog::unwanted(WallTime now, std::int64_t bytes_max) con
         const std::int64_t run = ++runs[{about.namespace_, job}];
         const bool by_rule = run <= about.keep_runs.value_or(rules_.keep_runs) ||
                              now - about.ended < about.keep_for.value_or(rules_.keep_for);
+        if (by_rule && frees_disk && has_own_retention(about)) {
+            bytes_max = std::max<std::int64_t>(bytes_max - about.bytes, 0);
+            continue;
+        }
         all.emplace_back(at->second, by_rule);
         if (by_rule) {
             wanted.push_back({about.namespace_, about.bytes});
@@ -269,7 +279,11 @@ std::vector<Uuid> LogCatalog::prune(WallTime now, const Sent& sent, std::int64_t
     std::vector<Uuid> candidates;
     {
         const std::lock_guard lock(mutex_);
-        const bool helps_disk = missing_bytes > 0 && missing_bytes <= retained_bytes_;
+        std::int64_t expendable = 0;
+        for (auto at = retained_.begin(); missing_bytes > 0 && at != retained_.end(); ++at) {
+            expendable += has_own_retention(at->second) ? 0 : at->second.bytes;
+        }
+        const bool helps_disk = missing_bytes > 0 && missing_bytes <= expendable;
         const std::int64_t bytes_max = std::min(
             rules_.keep_bytes, helps_disk ? retained_bytes_ - missing_bytes : rules_.keep_bytes
         );

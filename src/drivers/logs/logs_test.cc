@@ -396,6 +396,25 @@ TEST_F(LogsTest, LogsOfGoneAllocationsStayByRunAgeAndSize) {
     EXPECT_THAT(catalog->prune(now + hours(9), nobody_waits), ElementsAre(kNewest));
 }
 
+TEST_F(LogsTest, AFullDiskSparesTheLogsThatAJobAskedToKeep) {
+    LogCatalog catalog(root_.string(), {});
+    ASSERT_TRUE(catalog.open());
+    for (const Uuid& id : {kOldest, kMiddle}) {
+        make_alloc(id);
+        write(id, "t.stdout.0", "hello\n");
+        protocol::KeptLogs logs = about(id);
+        logs.keep_for = id == kOldest ? std::optional(hours(720)) : std::nullopt;
+        catalog.begin(logs);
+        EXPECT_TRUE(catalog.keep(id, kLogsNow));
+    }
+    const LogCatalog::Sent everything{
+        [](const Uuid&) { return true; },
+        [](const Uuid&, const auto&, std::int64_t) { return true; }
+    };
+    EXPECT_THAT(catalog.prune(kLogsNow, everything, 7), IsEmpty());
+    EXPECT_THAT(catalog.prune(kLogsNow, everything, 6), ElementsAre(kMiddle));
+}
+
 TEST_F(LogsTest, LogsThatWereNotSentWaitWithinTheirBound) {
     LogCatalog catalog(
         root_.string(), {.keep_for = {}, .keep_runs = 0, .keep_bytes = 100, .unsent_bytes = 8}
