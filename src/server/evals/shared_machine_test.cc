@@ -7,6 +7,7 @@
 #include "server/runs/job_items.h"
 #include "server/testing/cluster.h"
 #include "server/testing/operator.h"
+#include "server/verdicts/state_conditions.h"
 #include "state/commands/quota.h"
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
@@ -240,6 +241,31 @@ TEST_F(SharedMachine, AServiceThatWasNeverHealthyKeepsNoRoom) {
     run(sweep(5));
     crash_service();
     EXPECT_EQ(running("sweep").size(), 2U);
+}
+
+// The condition's kind is that of the reminders and of the resolution.
+TEST_F(SharedMachine, ALostNodeCountsAsDownUnlessAServiceWaitsForIt) {
+    start_one_node();
+    model::Job items = sweep(1);
+    items.task_groups[0].disconnect = model::DisconnectStrategy{.replace = false};
+    run(items);
+    auto& node = cluster.nodes().begin()->second;
+    const auto kind_when_lost = [&] {
+        cluster.silence(node);
+        cluster.advance(minutes(1));
+        std::optional<NoticeKind> kind;
+        for (const Condition& one : state_conditions(cluster.snapshot(), {}, cluster.wall)) {
+            kind = one.kind == ConditionKind::Node ? one.notice.kind : kind;
+        }
+        cluster.wake(node);
+        cluster.advance(minutes(1));
+        return kind;
+    };
+    EXPECT_EQ(kind_when_lost(), NoticeKind::NodeDown);
+    model::Job web = service({.cpu = 100, .memory_mb = 100});
+    web.task_groups[0].disconnect = model::DisconnectStrategy{.lost_after = hours(1)};
+    run(web);
+    EXPECT_EQ(kind_when_lost(), NoticeKind::NodeDisconnected);
 }
 
 TEST_F(SharedMachine, AStoppedServiceKeepsNoRoom) {

@@ -224,6 +224,27 @@ def test_a_release_keeps_what_the_cluster_has_changed_and_names_what_it_takes_aw
 
 
 @long_test
+def test_pruning_the_classic_store_leaves_the_users_tag_and_the_rollback(project):
+    def stored():
+        return set(project.host.docker("images", "--all", "--quiet").split())
+
+    images = []
+    for release in "123":
+        project.host.make_image("local/pruned:1", f"release {release}")
+        images.append(project.host.docker("images", "--quiet", "local/pruned:1").strip())
+        project.write(worker={"image": "local/pruned:1"})
+        project.deploy()
+        assert json.loads(project.host.docker("inspect", "--format", "{{json .RepoTags}}", images[-1])) == ["local/pruned:1"]
+    assert set(images) <= stored()
+
+    def has_pruned_the_oldest():
+        project.host.docker("image", "prune", "--force")
+        return images[0] not in stored()
+    until("the oldest image to go", has_pruned_the_oldest)
+    project.cli("job", "rollback", project.job)
+    assert project.inside("worker", "cat /www/index.html") == "release 2"
+
+
 def test_a_rollback_needs_no_image_for_a_migration(project):
     for mode in ("good", "bad"):
         project.host.make_image(f"local/migrate:{mode}", mode)

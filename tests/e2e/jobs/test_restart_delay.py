@@ -69,6 +69,22 @@ def test_batches_take_turns_and_stopping_tasks_take_requests(agent, tmp_path, si
     api.wait("the end", f"/v1/allocation/{ids[0]}", lambda one: one["ClientStatus"] == "complete", deadline=15)
 
 
+@pytest.mark.parametrize(("count", "flags"), [(3, []), (2, ["-batch-size=100%"])])
+def test_an_instance_that_was_crashing_holds_up_no_others(agent, count, flags):
+    name, api = f"crashing{count}", agent.api()
+    again = {"Attempts": 1000, "Interval": 3600 * S, "Delay": S, "Mode": "delay"}
+    task = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sh", "args": ["-c", "[ $NOMAD_ALLOC_INDEX != 0 ] && exec sleep 600"]},
+            "Resources": {"CPU": 20, "MemoryMB": 32}}
+    api.put("/v1/jobs", {"Job": {"ID": name, "TaskGroups": [{"Name": "g", "Count": count, "Update": {"MaxParallel": 0}, "RestartPolicy": again, "Tasks": [task]}]}})
+
+    def states(allocs):
+        return [one["TaskStates"]["t"] for one in sorted(allocs, key=lambda one: one["Name"])]
+    api.wait_allocs(name, lambda allocs: len(allocs) == count and states(allocs)[0]["Restarts"] > 0 and all(one["State"] == "running" for one in states(allocs)[1:]))
+    agent.cli("job", "restart", "-yes", *flags, name, check=False)
+    api.wait_allocs(name, lambda allocs: all(one["Restarts"] == 1 for one in states(allocs)[1:]))
+    api.delete(f"/v1/job/{name}")
+
+
 @pytest.mark.parametrize("health, flags", [("task_states", []), ("checks", ["-task", "side"])])
 def test_a_restart_does_not_wait_for_checks_that_do_not_concern_it(agent, health, flags):
     tasks = [{"Name": name, "Driver": "raw_exec", "Config": {"command": "/bin/sleep", "args": ["600"]}, "Resources": {"CPU": 20, "MemoryMB": 32}}
