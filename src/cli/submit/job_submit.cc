@@ -479,6 +479,7 @@ Result<int> run_cluster_job_submit(Context& context) {
     if (limits->millicores && !runs_as_submitter(submitted.job)) {
         return context.usage_error(needs_here);
     }
+    NL_TRY_VOID_OR(await_stopped_items(context, *api, submitted), "Error reading the items");
     NL_TRY_VOID_OR(
         discard_lost_results(context, *api, submitted), "Error checking the earlier results"
     );

@@ -9,6 +9,7 @@
 #include "cli/output/one_line.h"
 #include "cli/output/tables.h"
 #include "cli/requests/connection.h"
+#include "cli/requests/wait.h"
 #include "cli/submit/item_watcher.h"
 #include "cli/submit/progress_bar.h"
 #include "cli/submit/result_collector.h"
@@ -485,6 +486,33 @@ private:
 };
 
 }  // namespace
+
+Result<void> await_stopped_items(const Context& context, Api& api, const SubmittedJob& submitted) {
+    constexpr Duration kExitReportedWithin = seconds(10);
+    const Doc job(submitted.job);
+    if (!job["Stop"].flag()) {
+        return {};
+    }
+    const Duration grace{job["TaskGroups"].at(0)["Tasks"].at(0)["KillTimeout"].integer()};
+    bool has_said = false;
+    for (Wait wait(context.env(), &api, {.timeout = grace + kExitReportedWithin});
+         wait.next_round();) {
+        NL_TRY(
+            const Value items,
+            api.find_if_allowed({"job", job["ID"].text(), "items"}, {{"summary", "true"}})
+        );
+        if (Doc(items)["Running"].integer() == 0) {
+            return {};
+        }
+        if (!std::exchange(has_said, true)) {
+            context.ui().warn(
+                fmt::format("Waiting up to {} for the stopped items to exit.", to_string(grace))
+            );
+        }
+    }
+    context.ui().warn("Some stopped items have not reported their exit, and may still be running.");
+    return {};
+}
 
 Result<void> discard_lost_results(const Context& context, Api& api, const SubmittedJob& submitted) {
     const Doc job(submitted.job);

@@ -17,6 +17,10 @@ struct SubmittedJob {
     std::string directory;
 };
 
+/// Waits until the items of a stopped job have exited, or their grace period is over. Resumed items
+/// would otherwise start before a checkpoint is saved, or have their results overwritten.
+Result<void> await_stopped_items(const Context& context, Api& api, const SubmittedJob& submitted);
+
 /// Prepares to resume an ended job: marks the successful items whose results cannot be read, so
 /// that they run again, and says so.
 Result<void> discard_lost_results(const Context& context, Api& api, const SubmittedJob& submitted);

@@ -62,6 +62,15 @@ def test_resuming_a_running_array_reruns_only_its_failed_items(agent, tmp_path):
     assert sorted((tmp_path / "starts").read_text().split()) == ["broken", "broken", "slow"]
 
 
+def test_resuming_a_stopped_job_waits_for_its_checkpoint(agent, tmp_path):
+    write(tmp_path, {"saver": SAVER})
+    job = detach(agent, "test -e state.ready || exec sh saver state; cat state", cwd=tmp_path)
+    until("the program", (tmp_path / "state.ready").exists)
+    agent.cli("job", "stop", "-detach", job)
+    resumed = submit(agent, "-wait", "-resume", job)
+    assert (resumed.returncode, resumed.stdout) == (0, "saved\n"), resumed.stderr
+
+
 def test_an_array_ends_after_an_item_was_stopped_without_a_replacement(agent, tmp_path):
     job = detach(agent, "-each-line", "-", "test {} = quick || test -e repaired || sleep 1000", input="quick\nstuck\n", cwd=tmp_path)
     stuck = wait_items(agent, job, Succeeded=1, Running=1)["Items"][1]
