@@ -243,7 +243,7 @@ void LogForwarding::keep(const Uuid& alloc) {
     }
 }
 
-std::int64_t LogForwarding::check_disk() {
+std::int64_t LogForwarding::relieve_disk() {
     struct statvfs disk{};
     if (::statvfs(options_.alloc_root.c_str(), &disk) != 0) {
         return 0;
@@ -255,7 +255,16 @@ std::int64_t LogForwarding::check_disk() {
                     drivers::DiskLevel::Full;
     const std::uint64_t missing =
         drivers::missing_bytes(space, options_.min_free_bytes, is_disk_full_);
-    return static_cast<std::int64_t>(std::min<std::uint64_t>(missing, INT64_MAX));
+    if (missing > 0 && options_.collect_allocs) {
+        options_.collect_allocs();
+    }
+    // A disk that something else fills slowly would take all logs, a few at a time, and be full
+    // anyway. So little cannot be the cause.
+    constexpr std::uint64_t kSparedLogsDivisor = 3;
+    const std::uint64_t spared =
+        drivers::full_disk_bytes(space, options_.min_free_bytes) / kSparedLogsDivisor;
+    const auto retained = static_cast<std::uint64_t>(catalog_.totals().kept_bytes);
+    return missing + spared <= retained ? static_cast<std::int64_t>(missing) : 0;
 }
 
 void LogForwarding::tend() {
@@ -270,10 +279,7 @@ void LogForwarding::tend() {
         const auto all_workers = [&](const auto& is_sent) {
             return std::ranges::all_of(all, [&](const auto& one) { return is_sent(*one); });
         };
-        const std::int64_t missing = check_disk();
-        if (missing > 0 && options_.collect_allocs) {
-            options_.collect_allocs();
-        }
+        const std::int64_t missing = relieve_disk();
         const std::vector<Uuid> gone = catalog_.prune(
             io::wall_now(),
             {.all =

@@ -83,8 +83,9 @@ private:
     void apply(LogSettings settings);
     std::string positions_of(const std::string& receiver) const;
     void tend();
-    /// Returns how many bytes the disk lacks for the node to keep taking work.
-    std::int64_t check_disk();
+    /// If the disk is nearly too full for the node to take work, has finished allocations removed.
+    /// Returns how many bytes of retained logs should go as well.
+    std::int64_t relieve_disk();
 
     Options options_;
     drivers::LogCatalog catalog_;

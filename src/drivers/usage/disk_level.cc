@@ -11,11 +11,11 @@ constexpr std::uint64_t kFullDiskDivisor = 20;
 constexpr std::uint64_t kLowDiskFactor = 3;
 constexpr std::uint64_t kMarginDivisor = 10;
 
+}  // namespace
+
 std::uint64_t full_disk_bytes(const DiskSpace& space, std::optional<std::uint64_t> min_free_bytes) {
     return min_free_bytes.value_or(std::min(space.total_bytes / kFullDiskDivisor, kFullDiskBytes));
 }
-
-}  // namespace
 
 DiskSpace space_of(const struct statvfs& disk) {
     return {

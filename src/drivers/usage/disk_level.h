@@ -26,6 +26,9 @@ DiskLevel disk_level(
     const DiskSpace& space, std::optional<std::uint64_t> min_free_bytes, bool was_full
 );
 
+/// Returns the free bytes below which the disk is Full.
+std::uint64_t full_disk_bytes(const DiskSpace& space, std::optional<std::uint64_t> min_free_bytes);
+
 /// Returns how many bytes must be freed to keep the disk a little above the level Full. A disk that
 /// `is_full` must get far enough above it to count as recovered.
 std::uint64_t missing_bytes(

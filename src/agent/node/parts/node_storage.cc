@@ -9,9 +9,25 @@
 #include "io/files.h"
 #include "io/log.h"
 
+#include <sys/statvfs.h>
+
 #include <utility>
 
 namespace nl::agent {
+namespace {
+
+/// Has the real usage, so that `gc_disk_usage_threshold` applies. Unlimited free space keeps the
+/// node from also stopping tasks or deleting their disks.
+client::DiskRoom room_for_collection(const std::string& directory) {
+    client::DiskRoom out{.free_bytes = UINT64_MAX};
+    if (struct statvfs disk{}; ::statvfs(directory.c_str(), &disk) == 0 && disk.f_blocks > 0) {
+        out.used = 100.0 * static_cast<double>(disk.f_blocks - disk.f_bfree) /
+                   static_cast<double>(disk.f_blocks);
+    }
+    return out;
+}
+
+}  // namespace
 
 Result<void> NodeStorage::open() {
     const ClientConfig& c = setup_->options.config;
@@ -35,10 +51,7 @@ Result<void> NodeStorage::open() {
                              ) { return tasks_->is_dead(alloc, task); },
              .min_free_bytes =
                  min_free == c.options.end() ? std::nullopt : parse_size(min_free->second),
-             // Unlimited free space keeps the node from also stopping tasks or deleting their
-             // disks.
-             .collect_allocs =
-                 [this] { loop_->feed(client::DiskRoom{.used = 100, .free_bytes = UINT64_MAX}); }}
+             .collect_allocs = [this] { loop_->feed(room_for_collection(setup_->alloc_dir)); }}
         )
     );
     fetcher_ = std::make_unique<drivers::ArtifactFetcher>(std::move(artifacts));
