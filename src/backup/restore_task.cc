@@ -304,18 +304,23 @@ private:
             return {};
         }
         identify_base_backups();
-        const auto histories = competing_histories(
+        auto histories = competing_histories(
             all_, archives_, plan_.snapshot.backup.id, session_.now() - kNewHistoryAge
         );
         if (histories.empty()) {
             return {};
+        }
+        if (!plan_.archives.empty()) {
+            // Unlike an archive's ID, this asks for the latest state, so missing commits count.
+            histories.back().selector = plan_.snapshot.backup.series;
         }
         const std::string problem = fmt::format(
             "the database in \"{}\" was created anew within the last week, and may be empty",
             order_.from_name
         );
         const std::string choices = describe_database_histories(session_, histories);
-        if (session_.facts.restore.can_ask_user) {
+        // A copy, such as a nightly one for staging, leaves the original as it is.
+        if (session_.facts.restore.can_ask_user && order_.from_name == order_.name) {
             host_.line("{}", strings::trim_left(choices));
             return failure(
                 "{}. The volume is unchanged; choose a database with one of the commands above",
