@@ -242,7 +242,12 @@ void record_command(slurm::Options& options, const char* submitter) {
     );
     options.set(submitter, "true");
     if (!options.arguments.empty()) {
-        options.set("command", program);
+        // Scripts find their own directory in this path.
+        std::error_code error;
+        const bool is_script = std::string_view(submitter) == "sbatch";
+        options.set(
+            "command", is_script ? std::filesystem::absolute(program, error).string() : program
+        );
     }
 }
 
