@@ -227,7 +227,8 @@ private:
 
     /// The success of an earlier deployment says nothing about a job that is down now.
     bool warn_of_outage_since_deployment(Doc evaluation) {
-        if (stops_job_) {
+        // The replacement of a stopped allocation has had no time to start.
+        if (stops_job_ || evaluation["TriggeredBy"].text() == "alloc-stop") {
             return false;
         }
         const Value deployment = api_.get_for_display({"deployment", deployment_});
