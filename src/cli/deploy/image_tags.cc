@@ -307,8 +307,8 @@ Result<void> check_pinned_images_exist(const Context& context, Api& api, Doc tar
             problem += ", and " + pulled.error().message;
         }
         return failure(
-            "Version {} was deployed with the image {}{}, but {}. Nothing has changed. Build or "
-            "load that image again, or deploy the code of that version",
+            "Version {} was deployed with the image {}{}, but {}. Nothing has changed. Load that "
+            "image again, or build the code of that version and run `deploy`",
             target["Version"].integer(),
             name,
             pin == name ? "" : " (" + pin + ")",
