@@ -210,8 +210,7 @@ struct SpawnSpec {
     bool own_cwd{};
     /// How long it may take to end when the machine shuts down; 0: as long as the machine waits.
     std::int64_t kill_timeout_ns{};
-    /// The signal that it needs then, before the machine's SIGTERM, or 0. SIGTERM goes to all of
-    /// its processes, as the machine's does.
+    /// The signal that it needs then, before the machine's SIGTERM, or 0.
     std::int64_t kill_signal{};
     /// The guardian keeps this spec in memory while the task runs (kKeptSpecName).
     bool is_kept{};

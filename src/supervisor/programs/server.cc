@@ -193,12 +193,7 @@ bool Server::interrupt_tasks(std::int64_t now) {
             task->is_interrupted = true;
             task->kill_at_ns = now + task->kill_timeout_ns;
             timed_.insert(serial);
-            const int number = static_cast<int>(task->kill_signal);
-            if (number == SIGTERM) {
-                signal_all(*task, number);
-            } else {
-                syscall(SYS_pidfd_send_signal, task->pidfd, number, nullptr, 0);
-            }
+            syscall(SYS_pidfd_send_signal, task->pidfd, static_cast<int>(task->kill_signal), nullptr, 0);
         }
     }
     return is_any_running;
