@@ -223,7 +223,6 @@ def test_a_release_keeps_what_the_cluster_has_changed_and_names_what_it_takes_aw
     assert "Nothing has changed" in project.deploy()
 
 
-@long_test
 def test_pruning_the_classic_store_leaves_the_users_tag_and_the_rollback(project):
     def stored():
         return set(project.host.docker("images", "--all", "--quiet").split())
@@ -264,6 +263,7 @@ def test_deploy_succeeds_after_var_set_has_repaired_the_release(project):
     assert "Nothing has changed" in project.deploy()
 
 
+@long_test
 def test_a_deleted_value_returns_with_a_rollback_or_with_var_set(project):
     project.write({".env": "KEY=first\nMODE=one\n"}, worker={"image": "local/app:1", "env_file": ".env"})
     project.deploy()

@@ -66,20 +66,6 @@ def test_an_empty_mount_point_takes_no_backup_until_it_is_accepted(tmp_path):
         until("the condition to end", lambda: not advice(agent))
 
 
-def test_a_share_may_be_mounted_after_the_store_was_configured(tmp_path):
-    with Cluster() as cluster:
-        store = tmp_path / "store"
-        agent = backup_agent(cluster, shared=store, files=tmp_path / "files")
-        until("the backup of the state", lambda: list(store.glob("_cluster/*/backups/*")))
-        store.rename(tmp_path / "mount point")
-        store.mkdir()
-        shell(agent, BACK_UP)
-
-        store.rename(tmp_path / "share")
-        (tmp_path / "mount point").rename(store)
-        assert "is not the store that this cluster has used" in shell(agent, BACK_UP, fails=True)
-
-
 @long_test
 def test_the_advice_accepts_a_second_nodes_own_directory(tmp_path):
     with Cluster() as cluster:

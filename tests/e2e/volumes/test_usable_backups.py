@@ -31,6 +31,22 @@ def volume_path(machine):
     return machine.get(f"/v1/volume/host/{volume['ID']}")["HostPath"]
 
 
+def test_a_share_may_be_mounted_after_the_store_was_configured(tmp_path):
+    store = tmp_path / "store"
+    with Cluster() as cluster:
+        machine = Machine(cluster, "only", f"{ON_LOOPBACK}client {{\n{static_volumes(shared=store)}}}\n").install()
+        until("the node", machine.ready_nodes)
+        machine.cli("operator", "store", "apply", "-", given=STORE)
+        until("the backup of the state", lambda: machine.get("/v1/cluster/backup")["Backups"])
+        store.rename(tmp_path / "mount point")
+        store.mkdir()
+        machine.cli("cluster", "backup")
+
+        store.rename(tmp_path / "share")
+        (tmp_path / "mount point").rename(store)
+        assert "is not the store that this cluster has used" in machine.refused("cluster", "backup")
+
+
 def test_a_new_store_is_restored_with_the_recovery_key_alone(tmp_path):
     store = tmp_path / "store"
     with Cluster() as cluster:
