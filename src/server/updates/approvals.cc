@@ -4,6 +4,7 @@
 #include "sched/reconcile/versions.h"
 #include "server/nodes/node_evals.h"
 #include "state/commands/deployment.h"
+#include "state/commands/job.h"
 
 #include <algorithm>
 #include <set>
@@ -14,6 +15,8 @@ namespace {
 /// The approval is proposed again after this time, in case the command was lost.
 constexpr Duration kApprovalRepeatedAfter = seconds(5);
 constexpr Duration kApprovalPausePerInstance = microseconds(200);
+/// A version that crashes regularly is healthy in between, so a crash this soon ends its approval.
+constexpr Duration kApprovalProbation = minutes(10);
 
 /// Returns the failed deployment of the job's current version if it may still succeed, or null.
 const model::Deployment* recoverable_deployment(
@@ -47,6 +50,37 @@ bool has_finished_all_steps(const state::Snapshot& snapshot, const model::Job& j
 
 bool is_lasting_task(const model::Task& task) {
     return !task.lifecycle || task.lifecycle->sidecar;
+}
+
+bool has_crashed_after(const model::TaskState& task, WallTime time) {
+    bool is_requested = true;
+    for (const model::TaskEvent& event : task.events) {
+        if (event.type == "Terminated" && !is_requested && WallTime{event.time} > time) {
+            return true;
+        }
+        is_requested =
+            event.type != "Started" &&
+            (is_requested || event.type == "Restart Signaled" || event.type == "Killing");
+    }
+    return false;
+}
+
+bool has_crashed_after(const state::Snapshot& snapshot, const model::Job& job, WallTime time) {
+    for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
+        if (alloc.job().version != job.version ||
+            model::runs_to_completion(alloc.job(), alloc.group())) {
+            continue;
+        }
+        const auto states = alloc.task_states();
+        for (const model::Task& task : alloc.group().tasks) {
+            const auto own = states.find(task.name);
+            if (is_lasting_task(task) && own != states.end() &&
+                has_crashed_after(own->second, time)) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 std::size_t lasting_service_count(const model::TaskGroup& group) {
@@ -198,12 +232,14 @@ std::vector<state::Command> Approvals::tick(
         auto& [job, watch] = *at;
         if (watch.due <= now) {
             const model::Deployment* d = recoverable_deployment(snapshot, job.first, job.second);
-            if (d == nullptr) {
+            auto command = d != nullptr ? check(snapshot, *d, watch, now, wall, rng)
+                                        : check_approved(snapshot, job, watch, now, wall, rng);
+            if (command) {
+                commands.push_back(std::move(*command));
+            }
+            if (d == nullptr && !watch.last_change) {
                 at = watches_.erase(at);
                 continue;
-            }
-            if (auto command = check(snapshot, *d, watch, now, wall, rng)) {
-                commands.push_back(std::move(*command));
             }
         }
         NL_ASSERT(watch.due > now);
@@ -211,6 +247,30 @@ std::vector<state::Command> Approvals::tick(
         ++at;
     }
     return commands;
+}
+
+std::optional<state::Command> Approvals::check_approved(
+    const state::Snapshot& snapshot,
+    const JobKey& key,
+    Watch& watch,
+    Instant now,
+    WallTime wall,
+    Rng& rng
+) {
+    const auto healthy = std::exchange(watch.last_change, std::nullopt);
+    const auto job = snapshot.job(key.first, key.second);
+    watch.due = watch.healthy_since + kApprovalProbation;
+    watch.not_before = now + kApprovalRepeatedAfter;
+    if (!healthy || job == nullptr || job->version != watch.version || !job->stable ||
+        now >= watch.due) {
+        return std::nullopt;
+    }
+    if (has_crashed_after(snapshot, *job, healthy->first)) {
+        const state::commands::JobStability revoke{key.first, key.second, job->version, false};
+        return state::make_command(revoke, wall, rng.next());
+    }
+    watch.last_change = healthy;
+    return std::nullopt;
 }
 
 std::optional<state::Command> Approvals::check(
@@ -226,6 +286,7 @@ std::optional<state::Command> Approvals::check(
     for (const auto& entry : deployment.task_groups) {
         size += entry.second.desired_total;
     }
+    watch.version = job->version;
     watch.due = Instant::max();
     watch.not_before = now + kApprovalPausePerInstance * size;
     auto instances = has_finished_all_steps(snapshot, *job) ? all_healthy_instances(snapshot, *job)

@@ -40,12 +40,23 @@ private:
         /// Set while all instances are healthy, as they have been since `healthy_since`.
         std::optional<LastChange> last_change{};
         Instant healthy_since{};
+        std::uint64_t version{};
     };
 
     void check_soon(Watch& watch, Instant now);
     static std::optional<state::Command> check(
         const state::Snapshot& snapshot,
         const model::Deployment& deployment,
+        Watch& watch,
+        Instant now,
+        WallTime wall,
+        Rng& rng
+    );
+    /// Revokes the approval of a version that crashes soon after it. Resets `watch.last_change`
+    /// once there is nothing left to watch.
+    static std::optional<state::Command> check_approved(
+        const state::Snapshot& snapshot,
+        const JobKey& key,
         Watch& watch,
         Instant now,
         WallTime wall,
