@@ -244,6 +244,7 @@ def test_without_protection_only_named_servers_join():
         # The first server lists the second, and the third lists only the first. That is enough to bootstrap.
         first, second = add(1, 2, 2), add(2, 2, 1)
         until("both", lambda: ask(first, "server", "members").count("alive") == 2)
+        until("the first election", lambda: "true" in ask(second, "server", "members"))
         third = add(3, 0, 1)
         until("the reason", lambda: f"`server join {cluster.subnet}.3`" in third.log())
         assert ask(second, "server", "members").count("node") == 2

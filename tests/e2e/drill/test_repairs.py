@@ -259,7 +259,7 @@ def file_then_repeat_with_two_instances(service):
     service.break_the_file()
     until("the crash", lambda: any(one["TaskStates"]["t"]["State"] == "pending" and one["TaskStates"]["t"]["Events"][-1]["Type"] == "Restarting"
                                    for one in service.agent.api().get(f"/v1/job/{service.name}/allocations")))
-    service.must_fail(service.restart("-batch-size=100%"))
+    service.must_fail(service.restart())
     assert service.pages() == ["good good good"], "the last instance that served was stopped"
     service.write_file("fixed")
     service.repair(service.restart(), "good good fixed")
