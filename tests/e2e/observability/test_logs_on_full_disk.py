@@ -20,7 +20,7 @@ def disk(tmp_path):
 
 def test_the_namespace_that_holds_the_most_loses_logs_first(disk):
     with Cluster() as cluster:
-        agent = cluster.ready(client=f'alloc_dir = "{disk}/alloc"\ngc_max_allocs = 1\noptions = {{ "disk.min_free" = "50MiB" }}\n')
+        agent = cluster.ready(client=f'alloc_dir = "{disk}/alloc"\ngc_max_allocs = 1\ngc_disk_usage_threshold = 50\noptions = {{ "disk.min_free" = "50MiB" }}\n')
         agent.cli("namespace", "apply", "noisy")
 
         def run(megabytes, *flags):
@@ -35,13 +35,13 @@ def test_the_namespace_that_holds_the_most_loses_logs_first(disk):
             subprocess.run(["mount", "-o", f"remount,size={size}", disk], check=True)
 
         run(1)
-        for _ in range(3):
+        for _ in range(4):
             run(9, "-namespace", "noisy")
         # The disk is full below 50 MiB, and has recovered above 75 MiB. The last allocation's logs are retained only now.
         leave_free(10)
         until("the node to refuse work", lambda: "nearly full" in agent.cli("node", "status", "-self").stdout)
-        until("the logs to be retained", lambda: retained() == [1, 9, 9, 9])
+        until("the logs to be retained", lambda: retained() == [1, 9, 9, 9, 9])
         leave_free(68)
         until("room", lambda: shutil.disk_usage(disk).free > 80 * MEGABYTE)
-        assert retained() == [1, 9]
+        assert retained() == [1, 9, 9]
         until("the node to take work", lambda: "nearly full" not in agent.cli("node", "status", "-self").stdout)
