@@ -200,7 +200,7 @@ public:
             job_group(job_of(first), first["TaskGroup"].text())["Update"]["Canary"].integer() > 0) {
             context_.ui().warn("Each allocation stops before it starts again. -rolling avoids that.");
         }
-        // Whoever asks for all at once accepts the outage, and may need it to clear a stale lock.
+        // A batch of all instances is an intended outage, for example to clear a stale lock.
         const bool is_one_batch = plan_.percent
                                       ? plan_.batch_size >= 100
                                       : plan_.batch_size >= std::max<std::size_t>(chosen.size(), 2);

@@ -7,8 +7,8 @@ OLD = earlier_release("5a2fdca")
 pytestmark = [needs_machines, pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY does not name 5a2fdca")]
 ITEMS = 9
 # The test decides when each item ends. Every third item prints nothing.
-ITEM = """echo $1 >> /var/lib/work/starts
-until [ -e /var/lib/work/end.$1 ]; do sleep 0.05; done
+ITEM = """echo $1 >> /var/lib/array/starts
+until [ -e /var/lib/array/end.$1 ]; do sleep 0.05; done
 [ $(($1 % 3)) = 0 ] || echo output of $1
 """
 MODES = {"member": ("one", "user.one", "-here"), "driver": ("root", "default", "-driver raw_exec -memory 64")}
@@ -18,7 +18,7 @@ class Array:
     """Two of its items run at a time, or one on a machine with a single core."""
 
     def __init__(self, machine, mode):
-        self.machine, self.work = machine, machine.root / "var/lib/work"
+        self.machine, self.work = machine, machine.root / "var/lib/array"
         self.user, self.namespace, flags = MODES[mode]
         (self.work / "inputs").mkdir(parents=True)
         for number in range(ITEMS):
@@ -26,11 +26,11 @@ class Array:
         (self.work / "starts").touch()
         (self.work / "starts").chmod(0o666)
         (self.work / "item").write_text(ITEM)
-        self.job = self.cli(f"job submit {flags} -max-parallel 2 -each '*' 'sh /var/lib/work/item {{}}'").strip()
+        self.job = self.cli(f"job submit {flags} -max-parallel 2 -each '*' 'sh /var/lib/array/item {{}}'").strip()
         self.end_items(0)
 
     def cli(self, line):
-        return self.machine.sh(self.user, f"cd /var/lib/work/inputs; nomad-lite {line}").stdout
+        return self.machine.sh(self.user, f"cd /var/lib/array/inputs; nomad-lite {line}").stdout
 
     def summary(self):
         return self.machine.get(f"/v1/job/{self.job}/items?summary=true&namespace={self.namespace}") or {}
