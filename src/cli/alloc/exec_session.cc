@@ -8,7 +8,7 @@
 namespace nl::cli {
 namespace {
 
-/// How often a living client says so.
+/// How long a session is silent before the client sends a heartbeat.
 constexpr Duration kHeartbeat = seconds(10);
 
 std::string stdin_message(std::string_view bytes) {
@@ -82,6 +82,9 @@ public:
             }
             (err ? env_.err : env_.out)(*bytes);
         }
+        // The agent may have closed the connection while a slow reader held up the output. A
+        // heartbeat would then reset the connection, and the rest of the output would be lost.
+        last_heartbeat_ = env_.now();
         if (message["exited"].flag()) {
             exit_code_ = message["result"]["exit_code"].integer();
         }

@@ -220,3 +220,9 @@ def test_long_input_waits_for_a_program_that_reads_slowly(agent, alloc):
     assert piped(agent, alloc, 12_000_000, *SLOW).strip() == b"12000000"
     # What comes back meanwhile is taken too.
     assert len(piped(agent, alloc, 12_000_000, "cat")) == 12_000_000
+
+
+def test_a_reader_that_pauses_gets_the_end_of_the_output(agent, alloc):
+    """The agent closes the connection, and a heartbeat becomes due, before the reader goes on."""
+    command = f"{BINARY} alloc exec -address http://{agent.addresses()['http']} -i=false {alloc} head -c 400000 /dev/zero | (sleep 11; wc -c)"
+    assert subprocess.check_output(["bash", "-o", "pipefail", "-c", command], timeout=DEADLINE) == b"400000\n"
