@@ -92,6 +92,11 @@ std::string submit_usage_problem(const Context& context) {
     if (std::string problem = here_flags_problem(context); !problem.empty()) {
         return problem;
     }
+    for (const char* flag : {"after", "after-any"}) {
+        if (std::ranges::count(context.flags().list(flag), "") > 0) {
+            return fmt::format("Flag -{} is empty; give it the ID of an earlier job", flag);
+        }
+    }
     const std::string mode = first_given_flag(context, {"attach", "resume"});
     if (context.flags().given("to") && !context.on("wait") && mode != "attach") {
         return "Flag -to requires -wait, because results are downloaded when the command waits";

@@ -98,7 +98,7 @@ def test_root_opens_no_output_path(lab):
     ("-stdout same", "is a directory"),
     ("-stderr ''", "is empty"),
     ("-after fit-00000000", "fit-00000000"),
-    ("-after-any ''", "job"),
+    ("-after-any ''", "-after-any is empty"),
 ])
 def test_bad_input_runs_nothing(lab, flags, said):
     lab.sh("one", "echo x > a.csv; echo y > b.csv; echo z > a.txt; ln -s . same; ln a.csv hard")
