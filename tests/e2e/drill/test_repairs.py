@@ -212,6 +212,12 @@ def version_then_no_deployment(service):
     until("the fix", lambda: service.pages() == ["fixed good good"])
 
 
+def stop_of_the_only_instance(service):
+    service.start()
+    (alloc,) = service.agent.api().get(f"/v1/job/{service.name}/allocations")
+    assert "no healthy instance" not in service.must(("alloc", "stop", alloc["ID"]))
+
+
 def value_then_correction(service):
     service.start()
     service.take_down(service.value(service.fault))
@@ -280,7 +286,7 @@ def restart_through_a_proxy(service):
 
 TRIALS = [value_then_correction, file_then_repeat, first_value_then_correction, version_then_pipeline, version_then_revert, version_then_no_deployment,
           version_then_missing_item, value_then_correction_during_the_delay, file_then_repeat_with_two_instances,
-          restart_through_a_proxy, dead_group_then_advice, file_then_restart, file_then_reschedule, first_items_one_by_one]
+          restart_through_a_proxy, dead_group_then_advice, file_then_restart, file_then_reschedule, first_items_one_by_one, stop_of_the_only_instance]
 
 
 @pytest.mark.parametrize("seed", SEEDS)

@@ -18,30 +18,61 @@ def disk(tmp_path):
     subprocess.run(["umount", "-l", tmp_path], check=True)
 
 
+def start(cluster, disk, threshold=50):
+    return cluster.ready(client=f'alloc_dir = "{disk}/alloc"\ngc_max_allocs = 1\ngc_disk_usage_threshold = {threshold}\n'
+                                'options = { "disk.min_free" = "50MiB" }\n')
+
+
+def run(agent, megabytes, *flags):
+    done = submit(agent, *flags, "-driver", "raw_exec", "-wait", f"yes $(printf %0999d 0) | head -c {megabytes}M >&2")
+    assert done.returncode == 0, done.stderr[-500:]
+
+
+def retained(disk):
+    return sorted(sum(one.stat().st_size for one in folder.glob("alloc/logs/*")) // MEGABYTE for folder in disk.glob("alloc/.logs/*"))
+
+
+def leave_free(disk, megabytes):
+    size = shutil.disk_usage(disk).used + megabytes * MEGABYTE
+    subprocess.run(["mount", "-o", f"remount,size={size}", disk], check=True)
+
+
 def test_the_namespace_that_holds_the_most_loses_logs_first(disk):
     with Cluster() as cluster:
-        agent = cluster.ready(client=f'alloc_dir = "{disk}/alloc"\ngc_max_allocs = 1\ngc_disk_usage_threshold = 50\noptions = {{ "disk.min_free" = "50MiB" }}\n')
+        agent = start(cluster, disk)
         agent.cli("namespace", "apply", "noisy")
-
-        def run(megabytes, *flags):
-            done = submit(agent, *flags, "-driver", "raw_exec", "-wait", f"yes $(printf %0999d 0) | head -c {megabytes}M >&2")
-            assert done.returncode == 0, done.stderr[-500:]
-
-        def retained():
-            return sorted(sum(one.stat().st_size for one in folder.glob("alloc/logs/*")) // MEGABYTE for folder in disk.glob("alloc/.logs/*"))
-
-        def leave_free(megabytes):
-            size = shutil.disk_usage(disk).used + megabytes * MEGABYTE
-            subprocess.run(["mount", "-o", f"remount,size={size}", disk], check=True)
-
-        run(1)
+        run(agent, 1)
         for _ in range(4):
-            run(9, "-namespace", "noisy")
+            run(agent, 9, "-namespace", "noisy")
         # The disk is full below 50 MiB, and has recovered above 75 MiB. The last allocation's logs are retained only now.
-        leave_free(10)
+        leave_free(disk, 10)
         until("the node to refuse work", lambda: "nearly full" in agent.cli("node", "status", "-self").stdout)
-        until("the logs to be retained", lambda: retained() == [1, 9, 9, 9, 9])
-        leave_free(68)
+        until("the logs to be retained", lambda: retained(disk) == [1, 9, 9, 9, 9])
+        leave_free(disk, 68)
         until("room", lambda: shutil.disk_usage(disk).free > 80 * MEGABYTE)
-        assert retained() == [1, 9, 9]
+        assert retained(disk) == [1, 9, 9]
         until("the node to take work", lambda: "nearly full" not in agent.cli("node", "status", "-self").stdout)
+
+
+def test_a_few_logs_stay_while_something_else_fills_the_disk(disk):
+    with Cluster() as cluster:
+        agent = start(cluster, disk)
+        for _ in range(2):
+            run(agent, 7)
+        until("the first logs to be retained", lambda: retained(disk) == [7])
+        (disk / "database").write_bytes(bytes(100 * MEGABYTE))
+        # The node wants 55 MiB, which one log would give it.
+        leave_free(disk, 52)
+        until("the last allocation to be collected", lambda: not list(disk.glob("alloc/[!.]*/alloc")))
+        until("all logs", lambda: retained(disk) == [7, 7])
+
+
+def test_finished_allocations_stay_below_the_threshold_for_collection(disk):
+    with Cluster() as cluster:
+        agent = start(cluster, disk, threshold=90)
+        for _ in range(4):
+            run(agent, 9)
+        until("the first logs to be retained", lambda: retained(disk) == [9, 9, 9])
+        leave_free(disk, 52)
+        until("room", lambda: retained(disk) == [9, 9])
+        assert len(list(disk.glob("alloc/[!.]*/alloc"))) == 1

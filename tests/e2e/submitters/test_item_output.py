@@ -98,13 +98,16 @@ def test_root_opens_no_output_path(lab):
     ("-stdout same", "is a directory"),
     ("-stderr ''", "is empty"),
     ("-after fit-00000000", "fit-00000000"),
-    ("-after-any ''", "-after-any is empty"),
 ])
 def test_bad_input_runs_nothing(lab, flags, said):
     lab.sh("one", "echo x > a.csv; echo y > b.csv; echo z > a.txt; ln -s . same; ln a.csv hard")
     before = jobs_of(lab)
     assert said in lab.here("one", f"{flags} 'touch ran'", code=1).stderr
     assert jobs_of(lab) == before and (lab.home / "a.csv").read_text() == "x\n"
+
+
+def test_the_empty_id_of_a_failed_submission_is_a_usage_error(lab):
+    assert "-after-any is empty" in lab.here("one", "-after-any '' true", code=2).stderr
 
 
 def test_raw_output_is_complete_or_fails(lab):

@@ -58,6 +58,12 @@ exit $((SLURM_ARRAY_TASK_ID - 3))
     assert read(lab, f"logs/fit-{job}_07.out") == f"{job} {job + 1} 2 0 {{}} a b\n0: 0\n1: 1\n"
 
 
+def test_a_script_finds_its_own_path_after_a_change_of_directory(lab):
+    script = "#!/bin/sh\nscontrol show job $SLURM_JOB_ID | sed -n 's/.*Command=//p' | xargs cat\n"
+    lab.sh("one", "mkdir bin work; cat > bin/job.sh; sbatch -W -D work -o out bin/job.sh", given=script)
+    assert read(lab, "work/out") == script
+
+
 def test_each_way_to_ask_for_a_gpu_gives_one(lab):
     for flag in ("--gres=gpu:test_9000:1", "--gpus=1", "--gpus-per-node=1", "-n1 --gpus-per-task=1"):
         done = lab.sh("one", f"sbatch -QW -o gpu {flag} --wrap 'echo $CUDA_VISIBLE_DEVICES $SLURM_GPUS_ON_NODE'")

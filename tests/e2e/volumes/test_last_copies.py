@@ -92,6 +92,25 @@ def test_a_time_that_the_archive_may_lack_is_refused_but_a_damaged_or_lost_datab
 
 
 @long_test
+def test_the_command_for_a_new_database_warns_of_missing_transactions_too():
+    with Shop(*PROJECT) as shop:
+        machine = DatabaseMachine(shop).install_server().deploy().archive()
+        first = machine.status()["LastBackupID"]
+        machine.run("find", stopped_files(machine), "-mindepth", "1", "-delete")
+        machine.nomad("job", "start", "-detach", "shop")
+        machine.wait_database()
+        until("a backup of the new database", lambda: (now := machine.status())["LastBackupID"] != first and not now["RunningJobID"], TIMEOUT)
+        machine.sql("create table orders (id serial)")
+        machine.wait_archived()
+        with shop.full_store():
+            machine.sql(ORDER)
+            shutil.rmtree(stopped_files(machine) / "pg_wal")
+            said = machine.nomad("volume", "restore", "-replace", VOLUME, code=1)
+            _, new = re.findall(r"^ +nomad-lite (volume restore .*)$", said, re.M)
+            assert "may be missing" in machine.run("sh", "-c", f"{BINARY} {new}")
+
+
+@long_test
 def test_transactions_after_a_gap_are_given_up_only_with_force_and_their_files_stay():
     with Shop(*PROJECT) as shop:
         machine = DatabaseMachine(shop).install_server().deploy().archive()

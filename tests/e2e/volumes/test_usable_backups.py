@@ -128,6 +128,10 @@ def test_a_restore_asks_which_database_is_meant_after_the_volume_was_emptied():
         said = shell(agent, "nomad-lite volume restore -replace db", fails=True)
         old, _ = re.findall(r"^ +(nomad-lite volume restore .*)$", said, re.M)
         assert "created anew" in said and identifier() == identifiers[1], said
+        said = shell(agent, "nomad-lite volume restore -create -from db copy")
+        assert "created anew" in said, said
+        copy = next(one for one in agent.api().get("/v1/volumes?type=host") if one["Name"] == "copy")
+        assert Path(agent.api().get(f"/v1/volume/host/{copy['ID']}")["HostPath"], "pg/global/pg_control").read_bytes()[:8] == identifiers[1]
         shell(agent, old)
         assert identifier() == identifiers[0]
         # The user has chosen now.
