@@ -8,6 +8,7 @@
 #include "cli/requests/local_agent.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace nl::cli {
 
@@ -99,6 +100,14 @@ std::function<std::string(Doc)> Context::id_cell() const {
 
 IdLength Context::id_length() const {
     return has_flag(*command_, "verbose") && on("verbose") ? IdLength::Full : IdLength::Short;
+}
+
+int Context::run() {
+    const Result<int> outcome = command_->run(*this);
+    for (const std::string& warning : std::exchange(last_warnings_, {})) {
+        ui_.warn(warning);
+    }
+    return exit_code(outcome);
 }
 
 int Context::exit_code(const Result<int>& outcome) const {
@@ -212,10 +221,9 @@ void Context::tell_next_page(const std::string& token) const {
         return;
     }
     std::string command = program_ + " " + command_->path;
-    const std::vector<std::string>& words = line_.words;
-    const std::size_t flags = words.size() - line_.arguments.size();
+    const std::vector<std::string>& words = line_.flag_words;
     const auto add = [&command](const std::string& word) { command += " " + shell_word(word); };
-    for (std::size_t i = 0; i < flags; ++i) {
+    for (std::size_t i = 0; i < words.size(); ++i) {
         if (is_flag_word(words[i], "page-token")) {
             i += words[i].find('=') == std::string::npos ? 1U : 0U;
         } else {
@@ -226,6 +234,9 @@ void Context::tell_next_page(const std::string& token) const {
     add(line_.arguments.empty() ? "-page-token" : "-page-token=" + token);
     if (line_.arguments.empty()) {
         add(token);
+    }
+    if (std::ranges::any_of(line_.arguments, [](const auto& word) { return word.starts_with('-'); })) {
+        add("--");
     }
     std::ranges::for_each(line_.arguments, add);
     line("\nResults have been paginated. To get the next page run:\n\n{}", command);

@@ -37,6 +37,8 @@ public:
 
     const FlagValues& flags() const { return line_.flags; }
     const std::vector<std::string>& arguments() const { return line_.arguments; }
+    /// The flags and their values, as they were typed.
+    const std::vector<std::string>& flag_words() const { return line_.flag_words; }
     /// The argument at that place, or "".
     std::string argument(std::size_t index) const;
     bool on(std::string_view flag) const { return line_.flags.on(flag); }
@@ -56,7 +58,7 @@ public:
     std::function<std::string(Doc)> id_cell() const;
 
     /// Runs the command and returns its exit code.
-    int run() { return exit_code(command_->run(*this)); }
+    int run();
     /// The code itself; or 1, after the failure was printed.
     int exit_code(const Result<int>& outcome) const;
 
@@ -72,6 +74,9 @@ public:
     void error(fmt::format_string<Args...> format, Args&&... args) const {
         ui_.error(fmt::format(format, std::forward<Args>(args)...));
     }
+    /// Prints the warning when the command ends. Use it for one that qualifies a success, and that
+    /// the command's report would otherwise bury.
+    void warn_last(std::string warning) const { last_warnings_.push_back(std::move(warning)); }
     /// Prints the sentence and the hint where help is; returns what wrong usage exits with.
     int usage_error(std::string_view sentence) const;
 
@@ -117,6 +122,7 @@ private:
     ParsedLine line_;
     std::string program_;
     Ui ui_;
+    mutable std::vector<std::string> last_warnings_;
     std::unique_ptr<Api> api_;
     std::unique_ptr<io::BatchQueueClient> batch_queue_;
 };

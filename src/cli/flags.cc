@@ -12,19 +12,10 @@ namespace {
 
 constexpr std::size_t kMaxWords = 100'000;
 
-const FlagSpec* find_spec(std::span<const FlagSpec> specs, std::string_view name) {
-    for (const FlagSpec& spec : specs) {
-        if (spec.name == name || (!spec.alias.empty() && spec.alias == name)) {
-            return &spec;
-        }
-    }
-    return nullptr;
-}
-
 /// -it: letters that are each a switch of their own, as people know them from other programs.
 bool are_switches(std::span<const FlagSpec> specs, std::string_view letters) {
     return letters.size() > 1 && std::ranges::all_of(letters, [&](const char& letter) {
-               const FlagSpec* spec = find_spec(specs, {&letter, 1});
+               const FlagSpec* spec = find_flag(specs, {&letter, 1});
                return spec != nullptr && spec->kind == FlagKind::Bool;
            });
 }
@@ -34,7 +25,12 @@ Error unknown_flag(std::span<const FlagSpec> specs, std::string_view name) {
     for (const FlagSpec& spec : specs) {
         names.push_back(spec.name);
     }
-    const std::string near = nearest(name, names);
+    std::string near = nearest(name, names);
+    // An abbreviation, such as -mem, is too far away for that.
+    const auto is_abbreviated = [&](const std::string& one) { return one.starts_with(name); };
+    if (name.size() > 2 && std::ranges::count_if(names, is_abbreviated) == 1) {
+        near = *std::ranges::find_if(names, is_abbreviated);
+    }
     if (near.empty()) {
         return {
             ErrorCode::InvalidArgument, fmt::format("flag provided but not defined: -{}", name)
@@ -205,6 +201,22 @@ std::string nearest(std::string_view word, std::span<const std::string> candidat
     return best;
 }
 
+const FlagSpec* find_flag(std::span<const FlagSpec> specs, std::string_view name) {
+    for (const FlagSpec& spec : specs) {
+        if (spec.name == name || (!spec.alias.empty() && spec.alias == name)) {
+            return &spec;
+        }
+    }
+    return nullptr;
+}
+
+std::string flag_name(std::string_view word) {
+    if (word.size() < 2 || word[0] != '-' || word == "--" || (word[1] >= '0' && word[1] <= '9')) {
+        return "";
+    }
+    return split_word(word).name;
+}
+
 bool is_flag_word(std::string_view word, std::string_view name) {
     if (word.size() < 2 || word[0] != '-' || word == "--") {
         return false;
@@ -248,10 +260,15 @@ Result<ParsedLine> parse_flags(
             continue;
         }
         Word word = split_word(text);
-        const FlagSpec* spec = find_spec(specs, word.name);
+        const FlagSpec* spec = find_flag(specs, word.name);
+        if (spec == nullptr && order == FlagOrder::DeclaredAnywhere && !line.arguments.empty()) {
+            line.arguments.push_back(text);
+            continue;
+        }
+        line.flag_words.push_back(text);
         if (spec == nullptr && order == FlagOrder::Anywhere && text[1] != '-') {
             // -ojson: a one-letter name with its value attached.
-            const FlagSpec* letter = find_spec(specs, std::string_view(text).substr(1, 1));
+            const FlagSpec* letter = find_flag(specs, std::string_view(text).substr(1, 1));
             if (letter != nullptr && letter->kind != FlagKind::Bool && text.size() > 2) {
                 spec = letter;
                 word.value = text.substr(2);
@@ -260,7 +277,7 @@ Result<ParsedLine> parse_flags(
         }
         if (spec == nullptr && !word.has_value && are_switches(specs, word.name)) {
             for (const char letter : word.name) {
-                auto& slot = line.flags.slots_.find(find_spec(specs, {&letter, 1})->name)->second;
+                auto& slot = line.flags.slots_.find(find_flag(specs, {&letter, 1})->name)->second;
                 slot.values = {"true"};
                 slot.given = true;
             }
@@ -274,12 +291,20 @@ Result<ParsedLine> parse_flags(
                 word.value = "true";
             } else if (i + 1 < words.size()) {
                 word.value = words[++i];
+                line.flag_words.push_back(word.value);
             } else {
                 return fail(ErrorCode::InvalidArgument, "flag needs an argument: -{}", word.name);
             }
         }
         NL_TRY_VOID(check_value(*spec, word.value));
         auto& slot = line.flags.slots_.find(spec->name)->second;
+        if (spec->once && slot.given && slot.values.back() != word.value) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "flag -{} can be given only once; run the command once for each value",
+                spec->name
+            );
+        }
         if (spec->kind != FlagKind::List || !slot.given) {
             slot.values.clear();
         }

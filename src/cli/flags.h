@@ -3,7 +3,8 @@
 // are the same, a value follows "=" or a space, a boolean needs none, the first word that is no
 // flag ends them, and "--" ends them as well. One-letter switches may stand together (-it). The
 // batch queue's commands take flags between and after their arguments too (FlagOrder::Anywhere) and
-// one-letter names with the value attached.
+// one-letter names with the value attached. Most others accept their declared flags there
+// (FlagOrder::DeclaredAnywhere).
 
 #include "base/error.h"
 #include "base/time.h"
@@ -31,6 +32,8 @@ struct FlagSpec {
     bool hidden{false};
     /// A text that may also stand alone, and is then "": a value has to follow "=".
     bool value_optional{false};
+    /// A repetition is an error. Otherwise the last value counts, as in Go.
+    bool once{false};
 };
 
 FlagSpec bool_flag(std::string_view name, std::string_view help, std::string_view fallback = {});
@@ -49,6 +52,9 @@ enum class FlagOrder : unsigned char {
     First,
     /// Flags may stand anywhere, as in the batch queue's commands.
     Anywhere,
+    /// After the first argument, only declared flags are flags. Any other word is an argument even
+    /// if it starts with a dash, as it is in Nomad.
+    DeclaredAnywhere,
 };
 
 struct ParsedLine;
@@ -85,6 +91,8 @@ struct ParsedLine {
     std::vector<std::string> words;
     FlagValues flags;
     std::vector<std::string> arguments;
+    /// The words that are flags or their values.
+    std::vector<std::string> flag_words;
 };
 
 /// Errors: InvalidArgument, one sentence, with the nearest flag where one is near.
@@ -94,6 +102,12 @@ Result<ParsedLine> parse_flags(
 
 /// True for a word that stands for a flag of that name: -x, --x, -x=v.
 bool is_flag_word(std::string_view word, std::string_view name);
+
+/// Returns the name in -x, --x or -x=v; empty if the word is no flag, such as "-", "--" or "-1".
+std::string flag_name(std::string_view word);
+
+/// Returns the flag with that name or alias, or null.
+const FlagSpec* find_flag(std::span<const FlagSpec> specs, std::string_view name);
 
 /// Go's strconv.ParseBool. Errors: InvalidArgument.
 Result<bool> parse_bool(std::string_view text);

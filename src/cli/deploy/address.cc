@@ -251,6 +251,24 @@ bool has_certificate(const Context& context, Api& api, Doc job) {
     return !host.empty() && is_certified(context, for_display(publishing_of(api, host)));
 }
 
+Result<std::string> current_address(const Context& context, Api& api, Doc job) {
+    const PublishedEndpoint place = published_endpoint(job);
+    if (!place.host.empty()) {
+        NL_TRY(const Value ports, api.find_if_allowed({"services", "published"}));
+        const Value::List& https = Doc(ports)["HTTPS"].list();
+        if (!https.empty() && has_certificate(context, api, job)) {
+            return published_address(place, true, https);
+        }
+        if (const Value::List& http = Doc(ports)["HTTP"].list(); !http.empty()) {
+            return published_address(place, false, http);
+        }
+    }
+    if (place.service.empty()) {
+        return "";
+    }
+    return instance_address(context, api, job, place.service, false);
+}
+
 Result<void> print_deployed_address(
     const Context& context, Api& api, const JobFile& file, Doc job, bool had_certificate, bool waits
 ) {

@@ -21,6 +21,9 @@ Result<std::vector<std::int64_t>> balancer_ports(Api& api);
 /// Returns true if the job's first published host name already has a certificate.
 bool has_certificate(const Context& context, Api& api, Doc job);
 
+/// Returns the URL that the job has now, without waiting; empty if it has none.
+Result<std::string> current_address(const Context& context, Api& api, Doc job);
+
 /// Prints any notices and then the job's URL. Prints nothing for a job without a port.
 /// `had_certificate` suppresses the notice about a new certificate. With `waits`, it returns only
 /// once the replaced instances no longer receive requests. It then fails if the URL does not work.

@@ -32,7 +32,7 @@ void print_import_report(
         );
     }
     for (const std::string& name : report.kept) {
-        context.ui().warn(fmt::format(
+        context.warn_last(fmt::format(
             "{0} keeps its stored value, which differs from the local one and may come from var "
             "set. Later local changes apply. To change it now: nomad-lite var set nomad/jobs/{1} "
             "{0}=...",
@@ -41,7 +41,7 @@ void print_import_report(
         ));
     }
     for (const std::string& warning : release::outdated_item_warnings(job, report.after)) {
-        context.ui().warn(warning);
+        context.warn_last(warning);
     }
 }
 
@@ -174,7 +174,7 @@ void warn_of_newer_values(
         }
     }
     if (!names.empty()) {
-        context.ui().warn(fmt::format(
+        context.warn_last(fmt::format(
             "The values of {} that were deployed after version {} stay. To change one: nomad-lite "
             "var set nomad/jobs/{} NAME=VALUE",
             fmt::join(names, ", "),

@@ -27,11 +27,7 @@ Result<std::string> find_job_file(const Context& context, const std::string& dir
             (std::filesystem::path(directory) / context.text("file")).string();
         return io::exists(context.text("file")) ? context.text("file") : inside;
     }
-    NL_TRY(std::vector<std::string> names, io::list_directory(directory));
-    std::erase_if(names, [&](const std::string& name) {
-        return !name.ends_with(kJobFileSuffix) ||
-               is_database_job_file(io::read_user_text(directory + "/" + name).value_or(""));
-    });
+    NL_TRY(const std::vector<std::string> names, job_files_in(directory));
     if (names.size() > 1) {
         return failure(
             "the directory has several job files ({}): choose one with -file",
@@ -42,6 +38,15 @@ Result<std::string> find_job_file(const Context& context, const std::string& dir
 }
 
 }  // namespace
+
+Result<std::vector<std::string>> job_files_in(const std::string& directory) {
+    NL_TRY(std::vector<std::string> names, io::list_directory(directory));
+    std::erase_if(names, [&](const std::string& name) {
+        return !name.ends_with(kJobFileSuffix) ||
+               is_database_job_file(io::read_user_text(directory + "/" + name).value_or(""));
+    });
+    return names;
+}
 
 ProjectJobFile::ProjectJobFile(Context& context, Api& api, std::string directory)
     : context_(context),

@@ -9,8 +9,13 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace nl::cli {
+
+/// Returns the names of the files among which `deploy` chooses. Those of its databases are left
+/// out.
+Result<std::vector<std::string>> job_files_in(const std::string& directory);
 
 class ProjectJobFile {
 public:

@@ -66,7 +66,7 @@ void warn_of_outdated_items(
     }
     for (const std::string& warning :
          release::outdated_item_warnings(path.substr(kJobVariables.size()), stored)) {
-        context.ui().warn(warning);
+        context.warn_last(warning);
     }
 }
 

@@ -398,19 +398,18 @@ Result<int> run_var_set(Context& context, Api& api) {
         wanted.insert_or_assign(key, std::move(value));
     }
     warn_of_keys(context, wanted);
-    return change_items(context, api, [&](Value::Map& items) -> Result<void> {
+    std::string note;
+    Result<int> code = change_items(context, api, [&](Value::Map& items) -> Result<void> {
         for (const auto& [key, value] : wanted) {
             items.insert_or_assign(key, value);
         }
-        NL_TRY(
-            const std::string note,
-            adopt_unread_items(api, trimmed_path(context.argument(0)), wanted, items)
-        );
-        if (!note.empty()) {
-            context.ui().warn(note);
-        }
+        NL_TRY(note, adopt_unread_items(api, trimmed_path(context.argument(0)), wanted, items));
         return {};
     });
+    if (code && !note.empty()) {
+        context.warn_last(note);
+    }
+    return code;
 }
 
 Result<int> run_var_unset(Context& context, Api& api) {
