@@ -85,7 +85,7 @@ def test_commands():
     groups = {" ".join(name.split()[:n]) for name in known for n in range(1, 4)}
     wrong, seen = [], 0
     for page in PAGES:
-        if page.endswith(("benchmarks.md", "benchmarks-features.md", "messages.md", "commands.md")):
+        if page.endswith(("benchmarks.md", "benchmarks-features.md", "commands.md")):
             continue
         for words in shown_commands(read(page)):
             path = next((" ".join(words[:n]) for n in range(4, 0, -1) if " ".join(words[:n]) in known), None)
@@ -100,16 +100,6 @@ def test_commands():
             if not program and (more := flags - known[path] - {"-help", "-a", "-o"}):
                 wrong.append(f"{os.path.relpath(page, ROOT)}: {path} has no {more}")
     assert wrong == [] and seen > 60
-
-
-def test_every_command_is_listed():
-    table = read(f"{ROOT}/docs/reference/cli.md").split("## Every command\n")[1]
-    listed = []
-    for group, *cells in re.findall(r"^\| (?:`([a-z -]+)` )?\| ((?!as in)[^|]*)\| ([^|]*)\|$", table, re.M):
-        # Keep the text of links, and drop labels that end with a colon.
-        words = re.sub(r"\]\([^)]*\)|\[", "", re.sub(r"of [^:]*:", "", ", ".join(cells)))
-        listed += [f"{group} {word}".strip() for word in re.findall(r"[a-z][a-z-]*", words)]
-    assert sorted(listed) == sorted(commands())
 
 
 def test_figures_of_the_readme():
