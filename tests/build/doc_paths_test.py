@@ -9,7 +9,7 @@ NAMED = re.compile(r"(?<![\w/.~-])(?:src|tests|tools|bench|ui/src)/[\w/*-]*(?:\.
 
 
 def main():
-    pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("src/**/*.md")]
+    pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("src/**/*.md"), *ROOT.glob("tests/*.md")]
     named = [(page, path) for page in pages for path in NAMED.findall(page.read_text(encoding="utf-8"))]
     missing = [f"{page.relative_to(ROOT)}: there is no {path}" for page, path in named if not any(ROOT.glob(path.rstrip("/")))]
     print("\n".join(missing) or f"{len(named)} paths in {len(pages)} pages")

@@ -1,4 +1,4 @@
-"""Checks that docs/development/testing-coverage.md has a row for every known fault and attack, and that the tests it names exist."""
+"""Checks that tests/coverage.md has a row for every known fault and attack, and that the tests it names exist."""
 import glob
 import os
 import re
@@ -15,7 +15,7 @@ def read(*path):
 
 
 def section(heading):
-    return read("docs", "development", "testing-coverage.md").split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    return read("tests", "coverage.md").split(f"\n## {heading}\n")[1].split("\n## ")[0]
 
 
 def names_of_files(folder, pattern):

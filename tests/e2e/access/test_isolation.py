@@ -1,6 +1,6 @@
 """A hostile tenant: somebody who may submit jobs to a node whose owner changed nothing, and read what they did. Every way out ends at a refusal.
 
-Numbers in names are those of the malicious-tenant cases (docs/development/testing-coverage.md lists their tests). What needs an engine, a virtual machine or a Java runtime
+Numbers in names are those of the malicious-tenant cases (tests/coverage.md lists their tests). What needs an engine, a virtual machine or a Java runtime
 is in test_driver_*.py, archives and downloads are in test_node.py.
 """
 import http.server

@@ -1,4 +1,4 @@
-"""Random operator commands and machine faults on installed machines, judged from outside. docs/development/testing.md describes the drill."""
+"""Random operator commands and machine faults on installed machines, judged from outside. tests/README.md describes the drill."""
 
 import contextlib
 import fnmatch

@@ -11,7 +11,7 @@ import pytest
 from harness import BINARY, E2E, ROOT
 from manual_pages import AGENT, INSTALLED, MACHINE, OTHER_MACHINE, USER_DIRECTORIES, block_of, run_page, run_script, told, writing
 
-PAGES = sorted([*glob.glob(f"{ROOT}/*.md"), *glob.glob(f"{ROOT}/docs/**/*.md", recursive=True)])
+PAGES = sorted([*glob.glob(f"{ROOT}/*.md"), *glob.glob(f"{ROOT}/tests/*.md"), *glob.glob(f"{ROOT}/docs/**/*.md", recursive=True)])
 
 
 def read(path):
