@@ -15,6 +15,8 @@ struct RestartedGroup {
     HealthRule health{};
     /// False if only tasks are restarted that the group can serve without.
     bool is_interrupted{true};
+    /// True if no deployment needs its checks to pass, so an instance may fail them on purpose.
+    bool may_have_standby{};
 };
 
 struct RestartedJob {
@@ -27,6 +29,13 @@ struct RestartedJob {
     Map<RestartedGroup> groups{};
     /// The nodes that take no work, where a system job wants no new instance.
     std::set<std::string> ineligible_nodes{};
+    /// True for the types "service" and "system".
+    bool is_service{true};
+    bool shows_full_ids{};
+
+    std::string display_id(const Allocation& alloc) const {
+        return shows_full_ids ? alloc.id : alloc.short_id();
+    }
 };
 
 /// For each allocation whose checks were read, by ID: a check that does not pass, or "".

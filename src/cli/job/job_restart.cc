@@ -7,13 +7,12 @@
 #include "cli/requests/lookup.h"
 #include "cli/requests/reschedule.h"
 #include "cli/requests/wait.h"
-#include "outcome/task_failures.h"
+#include "outcome/restart_sequence.h"
 
 #include <algorithm>
 #include <chrono>
 #include <future>
 #include <set>
-#include <span>
 
 namespace nl::cli {
 
@@ -28,14 +27,11 @@ constexpr Duration kRestartTimeout = hours(24);
 constexpr int kMostQuestions = 100;
 /// Each restart in progress takes a thread and a connection, and agents limit those of one client.
 constexpr std::size_t kConcurrentRestartsMax = 64;
-/// How long the first restarted tasks of a group must keep running before the others stop.
-constexpr Duration kFirstRestartWatchedFor = seconds(3);
 /// How often a restart that its node has not answered yet is checked for what it waits for.
 constexpr std::chrono::seconds kWaitExplainedEvery{3};
 
 struct Plan {
-    std::size_t batch_size{1};
-    bool percent{false};
+    outcome::RestartOptions options;
     Duration wait{};
     bool ask_wait{false};
     bool ask_on_error{true};
@@ -43,11 +39,7 @@ struct Plan {
     std::set<std::string> tasks;
 };
 
-/// What went wrong with one allocation, and whether trying others makes sense.
-struct Problem {
-    std::string text;
-    bool lasting{false};
-};
+using Problem = outcome::RestartProblem;
 
 /// The restart of one allocation's tasks. While `sent` is valid, its thread uses the other members.
 struct InPlace {
@@ -70,9 +62,9 @@ Result<Plan> read_plan(const Context& context) {
     Plan plan;
 
     std::string size = context.text("batch-size");
-    plan.percent = size.ends_with('%');
+    const bool percent = size.ends_with('%');
     const auto number =
-        parse_integer(plan.percent ? std::string_view(size).substr(0, size.size() - 1) : size);
+        parse_integer(percent ? std::string_view(size).substr(0, size.size() - 1) : size);
     if (!number || *number < 0) {
         return failure(
             "Invalid -batch-size value \"{}\": batch size must be an integer or a percentage", size
@@ -83,7 +75,7 @@ Result<Plan> read_plan(const Context& context) {
             "Invalid -batch-size value \"{}\": number value must be greater than zero", size
         );
     }
-    plan.batch_size = static_cast<std::size_t>(*number);
+    plan.options = {static_cast<std::size_t>(*number), percent, context.on("reschedule")};
     const bool can_ask = context.env().in_is_terminal || context.on("yes");
     const std::string wait = context.text("batch-wait");
     if (wait == "ask") {
@@ -146,7 +138,7 @@ Result<outcome::RestartedJob> select_groups(
     return out;
 }
 
-class Restart {
+class Restart final : private outcome::RestartActions {
 public:
     Restart(Context& context, Api& api, FoundJob job, Plan plan)
         : context_(context), api_(api), job_(std::move(job)), plan_(std::move(plan)) {}
@@ -165,10 +157,11 @@ public:
             "Error retrieving allocations for job \"{}\"",
             job_.id
         );
-        std::vector<const Value*> chosen;
+        std::vector<std::string> chosen;
         for (const Value& alloc : Doc(all).list()) {
             if (wanted(alloc)) {
-                chosen.push_back(&alloc);
+                chosen.push_back(Doc(alloc)["ID"].text());
+                chosen_[chosen.back()] = &alloc;
             }
         }
         const bool has_failed = std::ranges::any_of(Doc(all).list(), [this](Doc alloc) {
@@ -195,35 +188,27 @@ public:
             context_.line("No allocations to restart");
             return 0;
         }
-        const Doc first(*chosen.front());
+        const Doc first(*chosen_.at(chosen.front()));
         if (job_of(first)["Type"].text() == "service" &&
             job_group(job_of(first), first["TaskGroup"].text())["Update"]["Canary"].integer() > 0) {
             context_.ui().warn("Each allocation stops before it starts again. -rolling avoids that.");
         }
-        // A batch of all instances is an intended outage, for example to clear a stale lock.
-        const bool is_one_batch = plan_.percent
-                                      ? plan_.batch_size >= 100
-                                      : plan_.batch_size >= std::max<std::size_t>(chosen.size(), 2);
-        if (plan_.percent) {
-            plan_.batch_size = (chosen.size() * plan_.batch_size + 99) / 100;
-        }
         head(fmt::format(
             "Restarting {}", plural(static_cast<std::int64_t>(chosen.size()), "allocation")
         ));
-        if (!is_one_batch) {
-            put_unhealthy_first(chosen, observe_allocations(all));
-        }
-        return batches(chosen);
+        return report(
+            outcome::run_restart(selected_, plan_.options, observe_allocations(all), chosen, *this)
+        );
     }
 
 private:
-    std::string now() const { return context_.time(context_.env().now()); }
+    std::string time() const { return context_.time(context_.env().now()); }
     std::string short_id(Doc id) const { return cli::short_id(id.text(), context_.id_length()); }
     void head(const std::string& text) const {
-        context_.ui().line(context_.ui().bold(fmt::format("==> {}: {}", now(), text)));
+        context_.ui().line(context_.ui().bold(fmt::format("==> {}: {}", time(), text)));
     }
-    void say(const std::string& text) const { context_.line("    {}: {}", now(), text); }
-    void explain(const std::string& wait) const { context_.error("    {}: {}", now(), wait); }
+    void say(const std::string& text) const { context_.line("    {}: {}", time(), text); }
+    void explain(const std::string& wait) const { context_.error("    {}: {}", time(), wait); }
     void say_if_verbose(const std::string& text) const {
         if (context_.on("verbose")) {
             say(text);
@@ -284,142 +269,54 @@ private:
         return true;
     }
 
-    outcome::InstanceState state_of(const Value* alloc) const {
-        const auto found = states_.find(Doc(*alloc)["ID"].text());
-        return found == states_.end() ? outcome::InstanceState::Serving : found->second;
-    }
-
-    bool has_serving(std::span<const Value* const> allocs, const std::string& group) const {
-        return std::ranges::any_of(allocs, [&](const Value* alloc) {
-            return Doc(*alloc)["TaskGroup"].text() == group &&
-                   state_of(alloc) == outcome::InstanceState::Serving;
-        });
-    }
-
-    /// Restarting those costs no capacity, and shows whether a restart helps.
-    void put_unhealthy_first(
-        std::vector<const Value*>& chosen, const outcome::Allocations& allocs
-    ) {
-        Map<int> sizes;
-        for (const outcome::Allocation& alloc : allocs) {
-            const auto group = selected_.groups.find(alloc.group);
-            if (group != selected_.groups.end() && !group->second.runs_to_completion &&
-                group->second.is_interrupted && alloc.is_wanted && !alloc.has_successor &&
-                ++sizes[alloc.group] > 1) {
-                replicated_.insert(alloc.group);
-            }
-        }
-        states_ = read_instance_states(
-            context_, api_, Doc(versions_)["Versions"], selected_, allocs, replicated_
-        );
-        for (const outcome::Allocation& alloc : allocs) {
-            if (replicated_.contains(alloc.group) && alloc.is_wanted && !alloc.has_successor &&
-                states_.at(alloc.id) == outcome::InstanceState::Crashed) {
-                crashed_.insert(outcome::instance_of(selected_, alloc));
-            }
-        }
-        std::ranges::stable_sort(chosen, {}, [this](const Value* alloc) {
-            return state_of(alloc);
-        });
-    }
-
-    /// Crashed instances get batches of their own, because the others may have to wait for them.
-    std::span<const Value* const> next_batch(std::span<const Value* const> rest) const {
-        const auto crashed =
-            static_cast<std::size_t>(std::ranges::count_if(rest, [this](const Value* alloc) {
-                return state_of(alloc) == outcome::InstanceState::Crashed;
-            }));
-        return rest.first(std::min(plan_.batch_size, crashed > 0 ? crashed : rest.size()));
-    }
-
-    /// Returns once the batch can stop without taking down a group that has crashed instances.
-    Result<void> protect_last_instances(
-        std::span<const Value* const> batch, std::span<const Value* const> later
-    ) {
-        Map<std::set<std::string>> leaving;
-        for (const Value* alloc : batch) {
-            leaving[Doc(*alloc)["TaskGroup"].text()].insert(Doc(*alloc)["ID"].text());
-        }
-        for (const auto& entry : leaving) {
-            const std::string& group = entry.first;
-            if (replicated_.contains(group) && !has_serving(later, group)) {
-                NL_TRY_VOID(await_other_instance(
-                    context_,
-                    api_,
-                    Doc(versions_)["Versions"],
-                    selected_,
-                    group,
-                    {selected_, group, entry.second, crashed_},
-                    [this](const std::string& text) { explain(text); }
-                ));
-            }
-        }
-        return {};
-    }
-
-    int batches(const std::vector<const Value*>& chosen) {
-        std::vector<Problem> all;
-        bool canceled = false;
-        std::span<const Value* const> rest(chosen);
-        for (std::size_t number = 1; !rest.empty(); ++number) {
-            if (auto problem = active_deployment()) {
-                all.push_back(std::move(*problem));
-                break;
-            }
-            const auto batch = next_batch(rest);
-            rest = rest.subspan(batch.size());
-            if (const auto allowed = protect_last_instances(batch, rest); !allowed) {
-                all.push_back({allowed.error().message});
-                break;
-            }
-            if (plan_.batch_size > 1) {
-                head(fmt::format(
-                    "Restarting {} batch of {} allocations", ordinal(number), batch.size()
-                ));
-            }
-            std::vector<Problem> here = restart_batch(batch);
-            if (here.empty()) {
-                here = early_crashes(batch, rest);
-            }
-            all.insert(all.end(), here.begin(), here.end());
-            if (rest.empty()) {
-                break;
-            }
-            if (const Next next = after_batch(here); next != Next::GoOn) {
-                canceled = next == Next::Canceled;
-                break;
-            }
-        }
-        if (all.empty() && !canceled) {
-            const auto result = await_restarted_job(
-                context_,
-                api_,
-                Doc(versions_)["Versions"],
-                selected_,
-                [this](const std::string& text) { explain(text); }
-            );
-            if (!result) {
-                all.push_back({result.error().message});
-            }
-        }
-        if (!all.empty()) {
-            if (!canceled) {
+    int report(const outcome::RestartReport& result) const {
+        if (!result.problems.empty()) {
+            if (!result.is_canceled) {
                 head("Job restart finished with errors");
             }
-            context_.ui().error("\n" + listed(all, 0));
+            context_.ui().error("\n" + listed(result.problems, 0));
             return 1;
         }
-        if (!canceled) {
+        if (!result.is_canceled) {
             head("Job restart finished");
             context_.line("\nJob restarted successfully!");
         }
         return 0;
     }
 
-    enum class Next : unsigned char { GoOn, Stop, Canceled };
+    WallTime now() override { return context_.env().now(); }
+    void sleep(Duration span) override { context_.env().sleep(span); }
 
-    Next after_batch(const std::vector<Problem>& problems) {
-        const bool lasting = std::ranges::any_of(problems, &Problem::lasting);
+    Result<outcome::Allocations> read_allocations() override {
+        NL_TRY(const Value allocs, api_.get({"job", job_.id, "allocations"}));
+        return observe_allocations(allocs);
+    }
+
+    Result<outcome::Allocation> read_allocation(const std::string& id) override {
+        NL_TRY(const Value alloc, api_.get({"allocation", id}));
+        return observe_allocation(alloc);
+    }
+
+    std::string read_check_problem(const outcome::Allocation& alloc) override {
+        return cli::read_check_problem(api_, Doc(versions_)["Versions"], alloc);
+    }
+
+    bool is_reachable(const outcome::Allocation& alloc) override {
+        return is_node_connected(api_, alloc.id);
+    }
+
+    Result<outcome::Outcome> wait_for(
+        const std::function<Result<outcome::Outcome>(Duration)>& judge
+    ) override {
+        return poll_restart_judge(context_, api_, judge, [this](const std::string& text) {
+            explain(text);
+        });
+    }
+
+    using Next = outcome::AfterBatch;
+
+    Next after_batch(const std::vector<Problem>& problems) override {
+        const bool lasting = std::ranges::any_of(problems, &Problem::is_lasting);
         if (!problems.empty() && !plan_.ask_on_error) {
             head("Stopping job restart due to error");
             return Next::Stop;
@@ -428,21 +325,22 @@ private:
             head("Stopping job restart due to unrecoverable error");
             return Next::Stop;
         }
-        if (!context_.on("yes") && (plan_.ask_wait || !problems.empty())) {
+        const bool asks = !context_.on("yes") && (plan_.ask_wait || !problems.empty());
+        if (asks) {
             if (!problems.empty()) {
-                context_.ui().warn(fmt::format("==> {}: {}", now(), listed(problems, kTimeColumns))
+                context_.ui().warn(fmt::format("==> {}: {}", time(), listed(problems, kTimeColumns))
                 );
             }
             if (!proceed(!problems.empty(), lasting)) {
                 head("Job restart canceled");
-                return Next::Canceled;
+                return Next::Cancel;
             }
         }
         if (plan_.wait > Duration{}) {
             head(fmt::format("Waiting {} before restarting the next batch", to_string(plan_.wait)));
             context_.env().sleep(plan_.wait);
         }
-        return Next::GoOn;
+        return asks && !problems.empty() ? Next::ContinueAnyway : Next::Continue;
     }
 
     bool proceed(bool failed, bool lasting) {
@@ -453,7 +351,7 @@ private:
                                      "anyway and proceed with the next batch? [y/N";
         question += plan_.ask_wait ? "/<wait duration>] " : "] ";
         for (int i = 0; i < kMostQuestions; ++i) {
-            context_.ui().raw(fmt::format("==> {}: {}", now(), question));
+            context_.ui().raw(fmt::format("==> {}: {}", time(), question));
             const auto line = context_.env().read_line();
             if (!line) {
                 return false;
@@ -480,7 +378,7 @@ private:
         return false;
     }
 
-    std::optional<Problem> active_deployment() {
+    std::optional<Problem> find_active_deployment() override {
         const auto all = api_.get({"job", job_.id, "deployments"}, {{"all", "true"}});
         if (!all) {
             return Problem{fmt::format(
@@ -498,12 +396,14 @@ private:
         return std::nullopt;
     }
 
-    /// Returns when every allocation of the batch is running again, or has failed to.
-    std::vector<Problem> restart_batch(std::span<const Value* const> batch) {
+    outcome::BatchResult restart(const outcome::Allocations& batch, std::size_t number) override {
+        if (outcome::restart_batch_size(plan_.options, chosen_.size()) > 1) {
+            head(fmt::format("Restarting {} batch of {} allocations", ordinal(number), batch.size()));
+        }
         std::vector<std::vector<Problem>> problems(batch.size());
         std::vector<InPlace> restarts(batch.size());
         for (std::size_t i = 0; i < batch.size(); ++i) {
-            const Doc alloc(*batch[i]);
+            const Doc alloc(*chosen_.at(batch[i].id));
             if (context_.on("reschedule")) {
                 if (auto problem = replace(alloc)) {
                     problems[i].push_back(std::move(*problem));
@@ -527,57 +427,17 @@ private:
             restarts[i].requests = announce(alloc);
             send(restarts[i]);
         }
-        std::vector<Problem> out;
+        outcome::BatchResult out;
         for (std::size_t i = 0; i < batch.size(); ++i) {
             finish(restarts[i], problems[i]);
             for (Problem& problem : problems[i]) {
                 problem.text = fmt::format(
                     "Error restarting allocation \"{}\": {}",
-                    short_id(Doc(*batch[i])["ID"]),
+                    selected_.display_id(batch[i]),
                     problem.text
                 );
-                out.push_back(std::move(problem));
-            }
-        }
-        return out;
-    }
-
-    /// Watches the first batch of each group of a service. What crashes those tasks, such as a
-    /// wrong configuration file, would also crash the rest.
-    std::vector<Problem> early_crashes(
-        std::span<const Value* const> batch, std::span<const Value* const> later
-    ) {
-        std::vector<Doc> watched;
-        for (const Value* item : batch) {
-            const Doc alloc(*item);
-            const std::string type = job_of(alloc)["Type"].text();
-            // An instance that was crashing anyway says nothing about the restart of the others.
-            if (state_of(item) == outcome::InstanceState::Crashed &&
-                has_serving(later, alloc["TaskGroup"].text())) {
-                continue;
-            }
-            if ((type == "service" || type == "system") && !context_.on("reschedule") &&
-                watched_groups_.insert(alloc["TaskGroup"].text()).second) {
-                watched.push_back(alloc);
-            }
-        }
-        if (!watched.empty()) {
-            context_.env().sleep(kFirstRestartWatchedFor);
-        }
-        std::vector<Problem> out;
-        for (const Doc alloc : watched) {
-            const auto now = api_.get({"allocation", alloc["ID"].text()});
-            const std::string why = now ? outcome::crash_since_restart(
-                                              observe_allocation(alloc), observe_allocation(*now)
-                                          )
-                                        : now.error().message;
-            if (!why.empty()) {
-                out.push_back(
-                    {fmt::format(
-                         "Error restarting allocation \"{}\": {}", short_id(alloc["ID"]), why
-                     ),
-                     true}
-                );
+                problem.allocation = batch[i].id;
+                out.problems.push_back(std::move(problem));
             }
         }
         return out;
@@ -821,12 +681,8 @@ private:
     Plan plan_;
     Value versions_;
     outcome::RestartedJob selected_;
-    std::set<std::string> watched_groups_;
-    /// The selected groups with several instances, and their allocations' states at the start.
-    std::set<std::string> replicated_;
-    Map<outcome::InstanceState> states_;
-    /// The instances of those groups that had crashed then.
-    std::set<std::string> crashed_;
+    /// The allocations to restart, by ID. They are valid during run().
+    Map<const Value*> chosen_;
 };
 
 /// Has the servers replace the allocations (server/updates/restarts.h), and waits for the result.

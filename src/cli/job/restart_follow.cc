@@ -61,19 +61,6 @@ std::string first_check_problem(const Result<StringMap>& problems) {
     return problems->empty() ? "its checks have not run" : "";
 }
 
-/// Describes a check of the allocation that does not pass, or returns "".
-std::string read_check_problem(Api& api, Doc versions, const outcome::Allocation& alloc) {
-    // After a failed update, an instance may run a version with other checks.
-    const auto own = std::ranges::find(versions.list(), alloc.version, [](Doc one) {
-        return one["Version"].integer();
-    });
-    const Doc group =
-        job_group(own == versions.list().end() ? versions.at(0) : Doc(*own), alloc.group);
-    return observe_health_rule(group).has_checks
-               ? first_check_problem(read_check_problems(api, group, alloc.id))
-               : "";
-}
-
 /// A group serves during the restart of a helper, such as one that ships its logs.
 bool does_restart_interrupt(Doc group, const std::set<std::string>& tasks) {
     bool has_all_main_tasks = true;
@@ -170,6 +157,8 @@ outcome::RestartedJob describe_restarted_job(
         job["Version"].integer(),
         type.starts_with("sys")
     };
+    out.is_service = type == "service" || type == "system";
+    out.shows_full_ids = context.id_length() == IdLength::Full;
     for (const Doc group : job["TaskGroups"].list()) {
         const std::string name = group["Name"].text();
         const bool has_task =
@@ -192,91 +181,40 @@ outcome::RestartedJob describe_restarted_job(
     return out;
 }
 
-Map<outcome::InstanceState> read_instance_states(
-    const Context& context,
-    Api& api,
-    Doc versions,
-    const outcome::RestartedJob& selected,
-    const outcome::Allocations& allocs,
-    const std::set<std::string>& groups
-) {
-    Map<outcome::InstanceState> out;
-    for (const outcome::Allocation& alloc : allocs) {
-        if (!groups.contains(alloc.group)) {
-            continue;
-        }
-        const outcome::RestartedGroup& group = selected.groups.at(alloc.group);
-        outcome::CheckProblems checks;
-        if (group.health.has_checks && alloc.runs()) {
-            checks[alloc.id] = read_check_problem(api, versions, alloc);
-        }
-        out[alloc.id] = outcome::state_of_instance(group, alloc, checks, context.env().now());
-    }
-    return out;
+std::string read_check_problem(Api& api, Doc versions, const outcome::Allocation& alloc) {
+    // After a failed update, an instance may run a version with other checks.
+    const auto own = std::ranges::find(versions.list(), alloc.version, [](Doc one) {
+        return one["Version"].integer();
+    });
+    const Doc group =
+        job_group(own == versions.list().end() ? versions.at(0) : Doc(*own), alloc.group);
+    return observe_health_rule(group).has_checks
+               ? first_check_problem(read_check_problems(api, group, alloc.id))
+               : "";
 }
 
-Result<void> await_other_instance(
+bool is_node_connected(Api& api, const std::string& alloc) {
+    const auto response = api.probe({"client", "allocation", alloc, "checks"});
+    return response || !(response.error().message.contains("is not connected") ||
+                         response.error().message.contains("the connection to node"));
+}
+
+Result<outcome::Outcome> poll_restart_judge(
     const Context& context,
     Api& api,
-    Doc versions,
-    const outcome::RestartedJob& selected,
-    const std::string& group,
-    outcome::LastInstanceJudge judge,
+    const std::function<Result<outcome::Outcome>(Duration)>& judge,
     const std::function<void(const std::string&)>& say
 ) {
     outcome::Outcome result;
     for (Wait wait(context.env(), &api, {.subject = "the start", .interval = kRestartResultPoll});
          result.is_waiting() && wait.next_round();) {
-        NL_TRY_OR(
-            const Value allocs,
-            api.get({"job", selected.id, "allocations"}),
-            "Error checking the restarted instances"
-        );
-        const outcome::Allocations seen = observe_allocations(allocs);
-        const auto states = read_instance_states(context, api, versions, selected, seen, {group});
         const std::string last = result.reason;
-        result = judge.judge(seen, states, wait.elapsed());
+        NL_TRY(result, judge(wait.elapsed()));
         if (result.is_waiting() && result.reason != last) {
             say(result.reason);
         }
     }
-    return result.has_failed() ? failure("{}", result.reason) : Result<void>();
-}
-
-Result<void> await_restarted_job(
-    const Context& context,
-    Api& api,
-    Doc versions,
-    const outcome::RestartedJob& selected,
-    const std::function<void(const std::string&)>& say
-) {
-    outcome::RestartJudge judge(selected);
-    outcome::Outcome result;
-    for (Wait wait(context.env(), &api, {.subject = "the start", .interval = kRestartResultPoll});
-         result.is_waiting() && wait.next_round();) {
-        NL_TRY_OR(
-            const Value allocs,
-            api.get({"job", selected.id, "allocations"}),
-            "Error checking the restarted job"
-        );
-        const std::string last = result.reason;
-        const outcome::Allocations seen = observe_allocations(allocs);
-        outcome::CheckProblems checks;
-        std::set<std::string> passing_groups;
-        for (const outcome::Allocation& alloc : seen) {
-            if (judge.needs_checks(alloc) && !passing_groups.contains(alloc.group)) {
-                checks[alloc.id] = read_check_problem(api, versions, alloc);
-                if (checks[alloc.id].empty()) {
-                    passing_groups.insert(alloc.group);
-                }
-            }
-        }
-        result = judge.judge(seen, checks, wait.elapsed());
-        if (result.is_waiting() && result.reason != last) {
-            say(result.reason);
-        }
-    }
-    return result.has_failed() ? failure("{}", result.reason) : Result<void>();
+    return result;
 }
 
 }  // namespace nl::cli

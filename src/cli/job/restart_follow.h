@@ -34,34 +34,18 @@ outcome::RestartedJob describe_restarted_job(
     const std::set<std::string>& tasks
 );
 
-/// Returns the state of each allocation of the `selected` groups that are named in `groups`, by ID.
-Map<outcome::InstanceState> read_instance_states(
-    const Context& context,
-    Api& api,
-    Doc versions,
-    const outcome::RestartedJob& selected,
-    const outcome::Allocations& allocs,
-    const std::set<std::string>& groups
-);
+/// Describes a check of the allocation that does not pass, or returns "". `versions` are the job's,
+/// newest first.
+std::string read_check_problem(Api& api, Doc versions, const outcome::Allocation& alloc);
 
-/// Waits until `judge` lets the restart stop the last instances of `group` that serve.
-Result<void> await_other_instance(
-    const Context& context,
-    Api& api,
-    Doc versions,
-    const outcome::RestartedJob& selected,
-    const std::string& group,
-    outcome::LastInstanceJudge judge,
-    const std::function<void(const std::string&)>& say
-);
+/// Returns false only if the servers say that they have no connection to the allocation's node.
+bool is_node_connected(Api& api, const std::string& alloc);
 
-/// Waits for the final result. `versions` are the job's, newest first. `say` gets each new thing
-/// that it waits for.
-Result<void> await_restarted_job(
+/// Implements outcome::RestartActions::wait_for(). `say` gets each new thing that it waits for.
+Result<outcome::Outcome> poll_restart_judge(
     const Context& context,
     Api& api,
-    Doc versions,
-    const outcome::RestartedJob& selected,
+    const std::function<Result<outcome::Outcome>(Duration)>& judge,
     const std::function<void(const std::string&)>& say
 );
 
