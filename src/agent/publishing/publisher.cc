@@ -134,7 +134,8 @@ void Publisher::check_balancer() {
              "sudo ss -ltnp",
              true}
         );
-    } else if (auto problem = clear_text_problem()) {
+    } else if (auto problem =
+                   withheld_.empty() ? clear_text_problem() : withheld_instances_problem()) {
         problems.push_back(std::move(*problem));
     }
     auto restart = balancer_.take_restart();
@@ -172,6 +173,30 @@ std::optional<model::NodeProblem> Publisher::clear_text_problem() const {
             "The load balancer sends requests to {} unencrypted, because the private network does "
             "not reach the instances there. Repair the link, or let that machine's firewall accept "
             "connections from the interface nomad-net.",
+            fmt::join(nodes, ", ")
+        ),
+        "nomad-lite network status",
+        true
+    };
+}
+
+std::optional<model::NodeProblem> Publisher::withheld_instances_problem() const {
+    std::set<std::string> nodes;
+    for (const auto& [owner, addresses] : withheld_) {
+        for (const std::string& address : addresses) {
+            if (nodes.size() < kClearTextNodesNamedMax) {
+                const std::string name = tunnel_routes_.node_at(address);
+                nodes.insert(name.empty() ? address : name);
+            }
+        }
+    }
+    return model::NodeProblem{
+        "clear-text",
+        fmt::format(
+            "The load balancer sends no requests to {}, because require_encryption is set and the "
+            "private network does not reach the instances there. Enable the private network, "
+            "repair the link, or let that "
+            "machine's firewall accept connections from the interface nomad-net.",
             fmt::join(nodes, ", ")
         ),
         "nomad-lite network status",
@@ -292,9 +317,24 @@ void Publisher::set_tunnel_routes(overlay::TunnelRoutes routes) {
 }
 
 void Publisher::update_service(client::ServiceCatalogue::Service service) {
+    const routing::Owner owner{service.namespace_, service.name};
+    withheld_.erase(owner);
+    const auto withhold = [&](const model::ServiceRegistration& row) {
+        const bool is_published = std::ranges::any_of(row.tags, [](const std::string& tag) {
+            return tag.starts_with(routing::kRouteTag);
+        });
+        if (!is_published || row.node_id == own_node_ || !row.private_address.empty()) {
+            return false;
+        }
+        withheld_[owner].insert(row.address);
+        return true;
+    };
     for (auto* rows : {&service.healthy, &service.unhealthy}) {
         for (model::ServiceRegistration& row : *rows) {
             tunnel_routes_.apply(row);
+        }
+        if (settings_.require_encryption) {
+            std::erase_if(*rows, withhold);
         }
     }
     has_changed_ = services_.changed(service, own_node_) || has_changed_;

@@ -125,6 +125,27 @@ def test_clear_text_from_the_load_balancer_is_a_condition():
         assert not is_in_clear_text()
 
 
+def test_a_load_balancer_that_requires_encryption_waits_for_the_link():
+    def problems():
+        return " ".join(one["Verdict"]["Reason"] for one in a.api("/v1/overview")["Problems"] or [])
+
+    def request():
+        return a.sh("curl -s --noproxy '*' http://10.9.0.1/confidential")
+
+    with Site(2) as site:
+        a, b = site.machine("a", 'client {\npublish {\nhttp = "0.0.0.0:80"\nrequire_encryption = true\ninstance_wait = "0s"\n}\n}\n'), site.machine("b")
+        b.sh("iptables -A INPUT -i eth0 -p udp -j DROP; iptables -A OUTPUT -o eth0 -p udp -j DROP")
+        site.install()
+        web = site.run("web", "b", "publish {}")
+        with a.capture() as packets:
+            until("the condition", lambda: "sends no requests to b" in problems())
+            assert web.id not in request()
+            b.sh("iptables -F INPUT; iptables -F OUTPUT")
+            until("the published service", lambda: web.id in request())
+        assert packets and b"confidential" not in packets
+        until("the condition's end", lambda: "sends no requests" not in problems())
+
+
 @long_test
 def test_links_recover_and_a_lost_node_is_removed():
     with Site(2) as site:

@@ -30,6 +30,8 @@ struct PublishSettings {
     /// The file with the ACL token for reading the certificate variables, or "" if ACLs are not
     /// used.
     std::string token_file;
+    /// If set, instances on other nodes get requests only through the private network.
+    bool require_encryption{};
 
     /// Whether anything is published at all.
     bool is_on() const { return !proxy.http.empty() || !proxy.https.empty() || !proxy.tcp.empty(); }
