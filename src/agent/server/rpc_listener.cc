@@ -2,15 +2,18 @@
 
 #include "agent/backups/restore_files.h"
 #include "agent/config/addresses/addresses.h"
+#include "agent/http/buffered_response.h"
 #include "agent/http/rpc_sink.h"
 #include "agent/http/server_headers.h"
 #include "agent/http/traced_request.h"
+#include "api/cluster/node_certificates.h"
 #include "api/cluster/removed_machines.h"
 #include "api/handling/access.h"
 #include "api/member_peer.h"
 #include "base/strings.h"
 #include "io/clock.h"
 #include "io/files.h"
+#include "io/log.h"
 
 #include <utility>
 
@@ -209,11 +212,29 @@ Result<void> RpcListener::handle_key_change(const io::InboundCall& call) {
 
 // ---- nodes
 
-Result<void> RpcListener::admit_node(const model::Node& node, const std::string& token) const {
-    NL_TRY_VOID(api::check_not_removed(parts_.consensus.snapshot(), node.id.str()));
-    return check_introduction(
-        parts_.options.introduction, parts_.consensus.snapshot(), node, token, io::wall_now()
-    );
+Result<void> RpcListener::admit_node(
+    const model::Node& node,
+    const std::string& token,
+    const std::vector<std::string>& certificate_names
+) const {
+    const state::Snapshot state = parts_.consensus.snapshot();
+    NL_TRY_VOID(api::check_not_removed(state, node.id.str()));
+    NL_TRY_VOID(api::check_certificate_admits(state, certificate_names, node));
+    if (ApiPump* const pump = pump_;
+        pump != nullptr && api::has_unrecorded_copy(state, certificate_names, node.id)) {
+        io::log_warn(
+            "server",
+            "the node {} ({}) has joined with another node's certificate",
+            node.name,
+            node.id.str()
+        );
+        // If the write fails, the node keeps that certificate, and its next session tries again.
+        pump->carry_out(
+            api::record_copied_certificate(certificate_names, node.id, pump->backend().context()),
+            {.sink = std::make_shared<BufferedResponse>([](const api::Response&) {})}
+        );
+    }
+    return check_introduction(parts_.options.introduction, state, node, token, io::wall_now());
 }
 
 io::SessionHandlers RpcListener::on_session(std::shared_ptr<io::ServerSession> session) {
@@ -231,10 +252,11 @@ io::SessionHandlers RpcListener::on_session(std::shared_ptr<io::ServerSession> s
         session->close(std::unexpected(valid.error()));
         return {};
     }
+    const std::vector<std::string> names = session->names();
     return parts_.leading.duties().nodes().open(
         std::move(session),
-        [this](const model::Node& node, const std::string& token) {
-            return parts_.consensus.leader().self ? admit_node(node, token) : Result<void>();
+        [this, names](const model::Node& node, const std::string& token) {
+            return parts_.consensus.leader().self ? admit_node(node, token, names) : Result<void>();
         }
     );
 }

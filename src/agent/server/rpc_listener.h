@@ -54,7 +54,11 @@ private:
     Result<void> handle_key_change(const io::InboundCall& call);
     io::SessionHandlers on_session(std::shared_ptr<io::ServerSession> session);
     /// Checks whether a new node may register. Errors: PermissionDenied.
-    Result<void> admit_node(const model::Node& node, const std::string& token) const;
+    Result<void> admit_node(
+        const model::Node& node,
+        const std::string& token,
+        const std::vector<std::string>& certificate_names
+    ) const;
 
     Parts parts_;
     const PeerPolicy policy_;

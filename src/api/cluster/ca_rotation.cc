@@ -1,6 +1,7 @@
 #include "api/cluster/ca_rotation.h"
 
 #include "api/cluster/internal_record.h"
+#include "api/cluster/node_certificates.h"
 #include "api/handling/body.h"
 #include "api/routes.h"
 #include "api/status.h"
@@ -49,7 +50,20 @@ Outcome ca_status(const Context& context) {
             pending.emplace_back(Value::Map{{"Name", machine.name}, {"Up", machine.is_up}});
         }
     }
+    Value::List servers;
+    for (const Peer& peer : context.cluster.peers) {
+        servers.emplace_back(Value::Map{{"Name", peer.name}, {"Address", peer.address}});
+    }
+    Value::List nodes;
+    for (const model::Node& node : context.state.nodes()) {
+        nodes.emplace_back(
+            Value::Map{{"ID", node.id.str()}, {"Name", node.name}, {"Address", node.http_addr}}
+        );
+    }
     return json_response(wire::write_json(Value::Map{
+        {"Servers", std::move(servers)},
+        {"Nodes", std::move(nodes)},
+        {"CopiedCertificates", nodes_with_copied_certificates(context)},
         {"Pin", ca.pin},
         {"Rotating", ca.is_rotating() || context.agent->authority->facts().is_rotating()},
         {"Pending", std::move(pending)}

@@ -5,6 +5,7 @@
 #include "api/cluster/ca_rotation.h"
 #include "api/cluster/cluster_ca.h"
 #include "api/cluster/invitation_token.h"
+#include "api/cluster/node_certificates.h"
 #include "api/cluster/removed_machines.h"
 #include "api/handling/body.h"
 #include "api/handling/params.h"
@@ -191,17 +192,6 @@ Outcome join_by_invitation(const Request& request, const ClusterCa& authority, c
     return propose(use, c, welcome, invitation_is_used);
 }
 
-/// Returns the ID of the node that a certificate with these names is bound to, if there is one.
-std::optional<Uuid> node_of_certificate(const std::vector<std::string>& names) {
-    for (const std::string& name : names) {
-        const auto id = Uuid::parse(name.substr(0, name.find('.')));
-        if (id && name == node_certificate_name(*id)) {
-            return *id;
-        }
-    }
-    return std::nullopt;
-}
-
 Outcome renew_certificate(const Request& request, const ClusterCa& authority, const Context& c) {
     NL_TRY(const auto& body, body_object(request));
     NL_TRY(const Bytes signature, base64_decode(text_member(body, "Signature")));
@@ -234,8 +224,10 @@ Outcome renew_certificate(const Request& request, const ClusterCa& authority, co
         );
     }
     // A certificate passes only to a registered node, which an operator can see and remove.
+    const bool passes =
+        is_of_known_node(body, c) && !has_unrecorded_copy(c.state, holder->names, node);
     const auto certificate = authority.certify_node(
-        key, is_of_known_node(body, c) ? node : node_of_certificate(holder->names).value_or(node)
+        key, passes ? node : node_of_certificate(holder->names).value_or(node)
     );
     if (!certificate) {
         return credentials_error_response(certificate.error());

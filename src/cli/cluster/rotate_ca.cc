@@ -50,6 +50,36 @@ std::string format_pending(Doc status) {
     return join(names, ", ");
 }
 
+void warn_of_copied_certificates(const Context& context, Doc status) {
+    for (const std::string& warning : describe_copied_certificates(status)) {
+        context.ui().warn(warning);
+    }
+}
+
+/// A rotation locks out only the machines that the cluster does not list.
+void print_kept_machines(const Context& context, Doc status) {
+    if (status["Servers"].is_null()) {
+        return;
+    }
+    std::vector<Row> rows{{"Machine", "Role", "Address"}};
+    for (const Doc server : status["Servers"].list()) {
+        rows.push_back({server["Name"].text(), "server", server["Address"].text()});
+    }
+    for (const Doc node : status["Nodes"].list()) {
+        rows.push_back(
+            {node["Name"].text(),
+             "node " + short_id(node["ID"].text(), IdLength::Short),
+             node["Address"].text()}
+        );
+    }
+    context.line(
+        "These machines remain in the cluster. Remove any that you do not know with `{} node "
+        "remove`.\n{}",
+        context.program(),
+        table(rows)
+    );
+}
+
 Result<int> run_rotate_ca(Context& context, Api& api) {
     if (context.on("status") && context.on("force")) {
         return context.usage_error("-status and -force cannot be combined");
@@ -62,6 +92,7 @@ Result<int> run_rotate_ca(Context& context, Api& api) {
              {"Rotating", status["Rotating"].flag_text()},
              {"Waiting For", format_pending(status)}}
         ));
+        warn_of_copied_certificates(context, status);
         return 0;
     }
     if (status["Rotating"].flag()) {
@@ -70,15 +101,33 @@ Result<int> run_rotate_ca(Context& context, Api& api) {
         NL_TRY_VOID_OR(api.put({"cluster", "ca", "rotate"}), "Error rotating the CA");
         context.line("Created a new CA; waiting for all machines to switch to it");
     }
+    print_kept_machines(context, status);
     NL_TRY_OR(
         const bool is_complete,
         follow_ca_rotation(context, api, context.on("force")),
         "Error rotating the CA"
     );
+    warn_of_copied_certificates(context, status);
     return is_complete ? 0 : kRotationPendingExit;
 }
 
 }  // namespace
+
+std::vector<std::string> describe_copied_certificates(Doc status) {
+    std::vector<std::string> out;
+    for (const Doc node : status["CopiedCertificates"].list()) {
+        out.push_back(fmt::format(
+            "The node \"{}\" has joined with a copy of another node's certificate, and not with an "
+            "invitation. If you do not know it, run `nomad-lite node remove {}`, and replace the "
+            "secrets of its jobs. If it is yours, dismiss this with `nomad-lite var purge "
+            "-namespace default {}`.",
+            node["Name"].text(),
+            short_id(node["ID"].text(), IdLength::Short),
+            node["Record"].text()
+        ));
+    }
+    return out;
+}
 
 Result<bool> follow_ca_rotation(const Context& context, Api& api, bool force) {
     NL_TRY(Value status, wait_for_live_machines(context.env(), api));

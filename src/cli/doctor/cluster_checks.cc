@@ -3,6 +3,7 @@
 #include "agent/config/addresses/addresses.h"
 #include "agent/managed_tls/cluster_calls.h"
 #include "cli/backup/uncovered_mounts.h"
+#include "cli/cluster/rotate_ca.h"
 #include "cli/doctor/kept_files.h"
 #include "cli/doctor/port_probe.h"
 #include "cli/output/problem_view.h"
@@ -38,6 +39,7 @@ public:
         if (check_agent()) {
             check_servers();
             check_nodes();
+            check_certificates();
             check_store();
             check_backup_coverage();
             check_backup_consistency();
@@ -168,6 +170,15 @@ private:
                  // The exit code is about this machine and the servers that it depends on.
                  kind == "server" || kind == "cluster" || kind == "backup"}
             );
+        }
+    }
+
+    void check_certificates() {
+        const auto api = context_.api();
+        // A cluster without `managed_tls` rejects this request.
+        const Value status = api ? (*api)->get_for_display({"cluster", "ca"}) : Value();
+        for (std::string& warning : describe_copied_certificates(status)) {
+            report_.problems.push_back({"copied-certificate", std::move(warning)});
         }
     }
 

@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -83,6 +84,56 @@ def test_a_removed_node_and_a_copy_stop_and_keep_their_data():
         assert rows.read_text() == "kept" and os.listdir(node.files.parent / "alloc")
         assert node.terminate() == 0
         node.cli("uninstall", "-purge", "-yes")
+
+
+def test_a_copied_certificate_admits_no_new_node():
+    def certified_ids(machine):
+        text = subprocess.check_output(["openssl", "x509", "-noout", "-text", "-in", identity(machine)], text=True)
+        return re.findall(r"DNS:([-\w]+)\.node\.nomad", text)
+
+    def identity(machine):
+        (file,) = [one for one in machine.files.glob("*.pem") if "PRIVATE KEY" in one.read_text()]
+        return file
+
+    with Cluster() as cluster:
+        server = Machine(cluster, "server", fixed_ports()).install("install", "-no-node")
+        original, earlier = (Machine(cluster, name).install(*server.invite()) for name in ("original", "earlier"))
+        until("the nodes", lambda: len(server.ready_nodes()) == 2)
+
+        copy = Machine(cluster, "copy")
+        copy.cli(*server.invite())
+        shutil.copy(identity(original), identity(copy))
+        copy.start()
+        until("the refusal", lambda: "`nomad-lite cluster invite`" in copy.log())
+        assert server.ready_nodes() == ["earlier", "original"]
+        copy.terminate()
+        copy.install(*server.invite())
+        until("the invited copy", lambda: "copy" in server.ready_nodes())
+
+        # This node stands for one that an earlier release has admitted.
+        earlier.terminate()
+        shutil.copy(identity(original), identity(earlier))
+        earlier.start()
+        until("its own certificate", lambda: certified_ids(earlier) == [node_id(server, "earlier")])
+        server.cli("node", "remove", "-yes", "original")
+        rotation = server.cli("cluster", "rotate-ca")
+        assert sorted(re.findall(r"^(\S+) +(?:server|node) ", rotation.stdout, re.M)) == ["copy", "earlier", "server.global"], rotation.stdout
+        for said in (rotation.stderr, server.cli("doctor", check=False).stdout):
+            assert re.findall(r'The node "(\w+)" has joined with a copy', said) == ["earlier"], said
+        server.cli(*re.search(r"nomad-lite (var purge .*)`", rotation.stderr)[1].split())
+        assert not server.cli("cluster", "rotate-ca", "-status").stderr and server.ready_nodes() == ["copy", "earlier"]
+
+        # Release 0.2.0 joined without a node ID.
+        unbound = Machine(cluster, "unbound")
+        unbound.cli(*server.invite())
+        key = subprocess.check_output(["openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256"], text=True)
+        public = subprocess.check_output(["openssl", "pkey", "-pubout"], input=key, text=True)
+        invitation = server.invite()
+        joined = put(server, "/v1/cluster/join", {"Token": invitation[invitation.index("-token") + 1], "PublicKey": public})
+        identity(unbound).write_text(key + joined["Certificate"])
+        assert not certified_ids(unbound)
+        unbound.start()
+        until("the binding", lambda: "unbound" in server.ready_nodes() and certified_ids(unbound) == [node_id(server, "unbound")])
 
 
 def test_removed_servers_do_not_form_a_second_cluster():
