@@ -71,7 +71,8 @@ Result<ArchiveAuditor::Findings> ArchiveAuditor::audit(
     };
     NL_TRY(WalStore store, WalStore::open(permit, given_up, {}));
     NL_TRY_VOID(read_snapshots(store, restic));
-    NL_TRY(const auto archives, store.archives());
+    NL_TRY(const WalListing listed, store.archives({id}));
+    const std::vector<WalArchive>& archives = listed.archives;
     Findings out;
     NL_TRY(out.check, RestoreChecker(store, snapshots_, archives).check(id, false));
     for (const WalArchive& other : archives) {

@@ -30,7 +30,8 @@ public:
         : session_(session),
           host_(session.host),
           permit_(session.permit),
-          report_(session.report) {}
+          report_(session.report),
+          packs_(session.report_facts.packs) {}
 
     /// Performs the requested operation and reports the result to the servers.
     Result<void> run() {
@@ -60,7 +61,12 @@ private:
         yield_to_other_tasks();
         Restic restic = session_.make_restic();
         if (action == model::kBackUp) {
-            return back_up(restic);
+            packs_ = session_.facts.packs;
+            Result<void> done = back_up(restic);
+            if (!report_.backup_id.empty() && is_index_sound_) {
+                packs_ = {.digest = digest_of_packs()};
+            }
+            return done;
         }
         const Result<void> is_own_store = session_.check_store(agent::StoreUse::Read);
         auto opened = restic.open(false);
@@ -105,13 +111,26 @@ private:
         return {};
     }
 
+    Result<std::vector<WalArchive>> readable_archives(WalStore& store) const {
+        NL_TRY(WalListing listed, store.archives(session_.facts.own_archives));
+        if (!listed.skipped.empty()) {
+            host_.line(
+                "Warning: skipping WAL that is damaged, or was written with another cluster's key: "
+                "{}archives/{}.",
+                permit_.wal_directory,
+                fmt::join(listed.skipped, ", ")
+            );
+        }
+        return std::move(listed.archives);
+    }
+
     /// Reads the WAL that a restore of each volume's latest point needs.
     Result<void> verify_archives(const std::vector<ResticSnapshot>& all) {
         if (permit_.wal_directory.empty()) {
             return {};
         }
         NL_TRY(WalStore store, session_.open_wal_store());
-        NL_TRY(auto archives, store.archives());
+        NL_TRY(auto archives, readable_archives(store));
         std::ranges::sort(archives, std::greater(), &WalArchive::start_time);
         RestoreChecker checker(store, all, archives);
         std::set<std::string> checked;
@@ -160,7 +179,7 @@ private:
             return {};
         }
         NL_TRY(WalStore store, session_.open_wal_store());
-        NL_TRY(auto archives, store.archives());
+        NL_TRY(auto archives, readable_archives(store));
         std::ranges::sort(archives, {}, &WalArchive::start_time);
         std::vector<Row> rows{{"Restorable From", "Last Change", "Timeline", "Volume ID"}};
         RestoreChecker checker(store, all, archives);
@@ -279,7 +298,7 @@ private:
         labels.has_dump = has_fresh_dump(directory.path, "dump.sql", now());
         labels.has_before = !permit_.order.plan.before.empty();
         session_.report_facts.has_dump = labels.has_dump || labels.has_before;
-        NL_TRY(auto made, restic.back_up(directory.path, labels, parent_));
+        NL_TRY(auto made, restic.back_up(directory.path, labels, parent_for_restic()));
         const auto after = survey_volume(directory.path);
         is_unchanged_ = is_watched && after && after->digest == before->digest;
         restorability_ = is_unchanged_ ? Restorability::Consistent : restorability(labels);
@@ -311,7 +330,9 @@ private:
             superseded_ = in_place ? in_place->id : "";
             restorability_ = Restorability::Consistent;
             return restic.back_up(
-                copy->files->path(), labels_of(directory.root, model::kConsistentBackup), parent_
+                copy->files->path(),
+                labels_of(directory.root, model::kConsistentBackup),
+                parent_for_restic()
             );
         }
         if (!in_place) {
@@ -362,7 +383,7 @@ private:
         ResticSnapshot labels = labels_of(directory.root, model::kConsistentBackup);
         labels.backup.archive = permit_.archives && marker.parent.empty() ? marker.id : "";
         labels.wal_start = start.name();
-        return restic.back_up(copy.path(), labels, parent_);
+        return restic.back_up(copy.path(), labels, parent_for_restic());
     }
 
     Result<Restic::BackupResult> back_up_database(
@@ -420,7 +441,7 @@ private:
             return {};
         }
         NL_TRY(WalStore store, session_.open_wal_store());
-        NL_TRY(const auto archives, store.archives());
+        NL_TRY(const auto archives, readable_archives(store));
         for (const ExpiredWal& one : expired_wal(all, archives, permit_.series)) {
             NL_TRY_VOID(
                 one.keep_from ? store.remove_before(one.archive, *one.keep_from)
@@ -430,11 +451,49 @@ private:
         return {};
     }
 
+    /// Returns "" if the store cannot be listed.
+    std::string digest_of_packs() const {
+        auto store = WalStore::open(permit_, is_backup_stopped, {});
+        return store ? store->digest_of_packs().value_or("") : "";
+    }
+
+    /// Listing the store reads none of its data, and usually shows that nothing has changed since
+    /// the last backup. A repair that fails must not prevent the backup, which is most likely
+    /// whole.
+    Result<void> repair_index(Restic& restic) {
+        if (!packs_.may_have_loss && !packs_.digest.empty() && packs_.digest == digest_of_packs()) {
+            return {};
+        }
+        const auto has_loss = restic.repair_index();
+        is_index_sound_ = has_loss.has_value();
+        if (!has_loss && packs_.may_have_loss) {
+            host_.line(
+                "Warning: the store may have lost data that this backup builds on, and its index "
+                "could not be repaired: {}.",
+                has_loss.error().message
+            );
+        } else if (has_loss.value_or(false)) {
+            packs_.may_have_loss = true;
+            host_.line(
+                "Warning: the store has lost data of this volume's earlier backups, so some of "
+                "them "
+                "cannot be restored. This backup does not depend on that data."
+            );
+        }
+        return session_.check_can_continue();
+    }
+
+    /// restic fails if the directories of the backup that it compares the files with are gone.
+    std::string parent_for_restic() const { return packs_.may_have_loss ? "" : parent_; }
+
     Result<void> back_up(Restic& restic) {
         // Run the checks that can fail early before anything is frozen.
         NL_TRY_VOID(session_.volume());
         NL_TRY_VOID(session_.check_store(agent::StoreUse::BackUp));
         NL_TRY(const auto all, restic.open(true));
+        if (!all.empty() || !packs_.digest.empty()) {
+            NL_TRY_VOID(repair_index(restic));
+        }
         auto made = snapshot(restic, all);
         const Result<void> thawed = run_after();
         if (!made) {
@@ -509,6 +568,9 @@ private:
     const TaskHost& host_;
     const model::BackupPermit& permit_;
     model::BackupReport& report_;
+    api::PackFacts& packs_;
+    /// False if the index may list data that is gone, because it could not be repaired.
+    bool is_index_sound_{true};
     /// The volume's previous backup.
     std::string parent_;
     /// As in ResticSnapshot.

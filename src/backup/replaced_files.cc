@@ -156,8 +156,10 @@ Result<void> ReplacedFiles::check_is_restorable(WalStore& store) const {
     if (archive_id_.empty()) {
         return {};
     }
-    NL_TRY(const auto archives, store.archives());
-    NL_TRY(const auto check, RestoreChecker(store, all_, archives).check(archive_id_, false));
+    NL_TRY(const WalListing listed, store.archives({archive_id_}));
+    NL_TRY(
+        const auto check, RestoreChecker(store, all_, listed.archives).check(archive_id_, false)
+    );
     return check.problem.empty() ? Result<void>() : failure("{}", check.problem);
 }
 

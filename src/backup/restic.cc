@@ -437,7 +437,8 @@ Result<Restic::ProcessResult> Restic::run_once(
 Result<Restic::ProcessResult> Restic::run(
     const std::vector<std::string>& args, const std::string& directory
 ) {
-    const bool is_optional = args.front() == "tag" || args.front() == "forget";
+    const bool is_optional =
+        args.front() == "tag" || args.front() == "forget" || args.front() == "rebuild-index";
     for (int tries = 1;; ++tries) {
         NL_TRY(ProcessResult ended, run_once(args, directory));
         if (ended.code == 0 || !ended.errors.contains(kResticLockedError) ||
@@ -660,6 +661,16 @@ Result<void> Restic::verify() {
         NL_TRY_VOID(output_of({"check", "--quiet", "--read-data"}));
     }
     return {};
+}
+
+// From version 0.16 on, this is an alias of `repair index`.
+Result<bool> Restic::repair_index() {
+    NL_TRY(const ProcessResult ended, run({"rebuild-index"}));
+    if (ended.code != 0) {
+        return restic_failure("rebuild-index", ended.code, ended.errors);
+    }
+    const std::string output = ended.out + ended.errors;
+    return output.contains("not found pack file") || output.contains("with unexpected size");
 }
 
 Result<void> Restic::restore_tar(const std::string& id, const std::string& directory) {

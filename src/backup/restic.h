@@ -107,6 +107,10 @@ public:
     /// another process has a lock.
     Result<void> forget(const std::vector<std::string>& ids);
     Result<void> verify();
+    /// Makes the index agree with the pack files in the store, without reading those that it knows.
+    /// Returns true if it had listed data that is gone. Errors: Conflict while another process has
+    /// a lock.
+    Result<bool> repair_index();
     Result<void> restore(const model::VolumeBackup& backup, const std::string& directory);
 
 private:

@@ -134,6 +134,7 @@ public:
                 shell_quote(*kept)
             );
         }
+        print_skipped_archives();
         return {};
     }
 
@@ -155,6 +156,9 @@ public:
         };
         const Result<void> done = restore_and_check();
         remove_private_scratch();
+        if (done && session_.report.warning.empty()) {
+            print_skipped_archives();
+        }
         return done;
     }
 
@@ -508,18 +512,15 @@ private:
             if (!store_) {
                 NL_TRY(store_, session_.open_wal_store());
             }
-            auto listed = store_->archives();
+            auto listed = store_->archives(session_.facts.own_archives);
             // A base backup is complete by itself, so it is the way out if the archives are
             // damaged.
-            if (!listed && !order_.as_is &&
-                (order_.backup_id.empty() || Uuid::parse(order_.backup_id) ||
-                 order_.target_time != 0)) {
-                return failure(
-                    "cannot read the WAL archives: {}; -backup restores a base backup alone",
-                    listed.error().message
-                );
+            if (!listed && needs_wal()) {
+                return unreadable_archives(listed.error());
             }
-            archives_ = std::move(listed).value_or(std::vector<WalArchive>());
+            WalListing found = std::move(listed).value_or(WalListing{});
+            archives_ = std::move(found.archives);
+            skipped_archives_ = std::move(found.skipped);
         }
         if (has_base && order_.action == model::kRestoreBackup && order_.backup_id.empty() &&
             !order_.as_is) {
@@ -529,7 +530,7 @@ private:
             NL_TRY(
                 plan_, plan_across_members(all_, archives_, members_, WallTime{order_.target_time})
             );
-            return {};
+            return check_skipped_archives();
         }
         const RecoveryRequest request{
             order_.backup_id, permit_.series, permit_.continues, WallTime{order_.target_time}
@@ -548,7 +549,55 @@ private:
                           describe_histories(earlier);
         }
         NL_TRY(plan_, std::move(plan));
+        return check_skipped_archives();
+    }
+
+    bool needs_wal() const {
+        return !order_.as_is && (order_.backup_id.empty() || Uuid::parse(order_.backup_id) ||
+                                 order_.target_time != 0);
+    }
+
+    static std::unexpected<Error> unreadable_archives(const Error& error) {
+        return failure(
+            "cannot read the WAL archives: {}; -backup restores a base backup alone", error.message
+        );
+    }
+
+    /// The records of a restored cluster can be older than its database's newest archive. That one
+    /// continues the plan's backup, or was begun on a later timeline by a restore.
+    Result<void> check_skipped_archives() {
+        if (!store_ || !needs_wal()) {
+            return {};
+        }
+        for (const std::string& id : skipped_archives_) {
+            const auto timeline = store_->readable_timeline(id);
+            if (!timeline && timeline.error().code != ErrorCode::NotFound) {
+                return unreadable_archives(timeline.error());
+            }
+            const bool may_continue_plan =
+                !plan_.archives.empty() && timeline.value_or(0) > plan_.archives.front().timeline;
+            if (id == plan_.snapshot.backup.archive || may_continue_plan) {
+                if (const auto needed = store_->archive(id); !needed) {
+                    return unreadable_archives(needed.error());
+                }
+            }
+        }
         return {};
+    }
+
+    void print_skipped_archives() const {
+        if (skipped_archives_.empty()) {
+            return;
+        }
+        const bool has_commit = !last_commit_.is_zero() && !plan_.stops_at_backup;
+        host_.line(
+            "{}WAL that is damaged, or was written with another cluster's key: {}archives/{}. It "
+            "has reached {}.",
+            api::kSkippedArchivesWarning,
+            permit_.wal_directory,
+            fmt::join(skipped_archives_, ", "),
+            to_rfc3339(has_commit ? last_commit_ : WallTime{plan_.snapshot.backup.time})
+        );
     }
 
     /// If `continues_archive` is set, the database's next archive builds on the restored one.
@@ -780,6 +829,8 @@ private:
     std::optional<ReplacedFiles> old_files_;
     std::optional<WalStore> store_;
     std::vector<WalArchive> archives_;
+    /// As in WalListing.
+    std::vector<std::string> skipped_archives_;
     /// The volume's directory, if it is restored from the backups of its own name.
     std::string own_files_;
     /// The series of a replicated database; empty for any other.

@@ -156,7 +156,7 @@ TEST_F(WalArchiverTest, APlanAgainstTheStoreFindsAMissingBaseBackupOrSegment) {
     write_wal(2, {2}, true);
     write_wal(3, {3}, false);
     catch_up();
-    const std::vector<WalArchive> archives = store_.archives().value();
+    const std::vector<WalArchive> archives = store_.archives({})->archives;
     std::vector<ResticSnapshot> bases;
     const auto problem = [&] {
         return RestoreChecker(store_, bases, archives).check(id, true)->problem;
@@ -215,10 +215,10 @@ TEST_F(WalArchiverTest, SpooledWalIsReadAtOnceAndUploadedLaterUnlessItIsOutdated
     write_wal(1, {1, 2}, true);
     write_wal(2, {3}, false);
     ASSERT_TRUE(spool());
-    EXPECT_EQ(spooling.archives()->at(0).last, 2);
+    EXPECT_EQ(spooling.archives({})->archives.at(0).last, 2);
     EXPECT_EQ(store_.archive(id)->last, 1);
     ASSERT_TRUE(store_.upload_spool(volume, "series"));
-    EXPECT_TRUE(verify_wal(store_, {{}, store_.archives().value()}));
+    EXPECT_TRUE(verify_wal(store_, {{}, store_.archives({})->archives}));
     EXPECT_EQ(store_.archive(id)->last, 2);
 
     write_wal(2, {3, 4}, false);

@@ -4,6 +4,7 @@
 #include "backup/confined_directory.h"
 #include "backup/permitted_store.h"
 #include "backup/volume_directory.h"
+#include "crypto/hash.h"
 #include "io/storage/gzip_stream.h"
 #include "wire/json.h"
 
@@ -18,6 +19,7 @@ constexpr const char* kWalFencesDirectory = "fences/";
 /// Segments are grouped by these leading digits of their names, which keeps listings short.
 constexpr std::size_t kWalGroupChars = 16;
 constexpr std::int64_t kWalGroupBytes = 1LL << 32;
+constexpr std::uint64_t kSmallestSegmentBytes = 1 << 20;
 /// If the restore fails, the old database needs room to start again.
 constexpr std::int64_t kSpoolReserveBytes = 128 << 20;
 
@@ -90,7 +92,7 @@ Result<void> WalStore::upload_spooled(WalStore& spool, const WalArchive& spooled
 Result<void> WalStore::upload_spool(const std::string& volume, const std::string& series) {
     NL_ASSERT(!uses_spool());
     WalStore spool = open_spool(volume);
-    auto all = spool.archives().value_or(std::vector<WalArchive>());
+    auto all = spool.archives({}).value_or(WalListing{}).archives;
     std::ranges::sort(all, {}, &WalArchive::start_time);
     for (const WalArchive& one : all) {
         const auto done = one.series == series ? upload_spooled(spool, one) : Result<void>();
@@ -142,14 +144,48 @@ Result<Bytes> WalStore::read(const std::string& name) {
     );
 }
 
-Result<std::vector<WalArchive>> WalStore::archives() {
+Result<WalListing> WalStore::archives(const std::vector<std::string>& own) {
     NL_TRY(const auto ids, list(directory_ + kWalArchivesDirectory));
-    std::vector<WalArchive> out;
+    WalListing out;
+    Map<Error> unreadable;
     for (const std::string& id : ids) {
-        NL_TRY(WalArchive one, archive(id));
-        out.push_back(std::move(one));
+        auto one = archive(id);
+        if (one) {
+            out.archives.push_back(std::move(*one));
+        } else if (one.error().code == ErrorCode::Corruption && std::ranges::count(own, id) == 0) {
+            unreadable.emplace(id, one.error());
+        } else {
+            return std::unexpected(one.error());
+        }
+    }
+    for (const auto& [id, error] : unreadable) {
+        const bool is_parent = std::ranges::count(out.archives, id, &WalArchive::parent) > 0;
+        if (is_parent && readable_timeline(id) != 0U) {
+            return std::unexpected(error);
+        }
+        out.skipped.push_back(id);
     }
     return out;
+}
+
+Result<std::uint32_t> WalStore::readable_timeline(const std::string& id) {
+    NL_TRY(const auto segments, objects_->list(directory_ + id + "/"));
+    if (segments.empty()) {
+        return fail(ErrorCode::NotFound, "the WAL archive {} has no segments", id);
+    }
+    for (const std::string& name : std::set{segments.front().name, segments.back().name}) {
+        const auto segment = read(name.substr(directory_.size()));
+        if (segment) {
+            // The timeline does not depend on the size of segments.
+            const auto parsed =
+                parse_wal_name(name.substr(name.rfind('/') + 1), kSmallestSegmentBytes);
+            return parsed ? parsed->timeline : 0;
+        }
+        if (segment.error().code != ErrorCode::Corruption) {
+            return std::unexpected(segment.error());
+        }
+    }
+    return 0;
 }
 
 Result<WalArchive> WalStore::archive(const std::string& id) {
@@ -237,8 +273,21 @@ Result<std::set<std::string>> WalStore::list(const std::string& directory) {
 }
 
 // The two directories differ only in their first component.
+std::string WalStore::repository_directory() const {
+    return "_backups" + directory_.substr(directory_.find('/'));
+}
+
 Result<std::set<std::string>> WalStore::list_snapshots() {
-    return list("_backups" + directory_.substr(directory_.find('/')) + "snapshots/");
+    return list(repository_directory() + "snapshots/");
+}
+
+Result<std::string> WalStore::digest_of_packs() {
+    NL_TRY(const auto packs, objects_->list(repository_directory() + "data/"));
+    Bytes digest;
+    for (const io::S3Object& pack : packs) {
+        digest = crypto::sha256(fmt::format("{}{} {}", digest, pack.name, pack.size));
+    }
+    return hex_encode(crypto::sha256(digest));
 }
 
 // The oldest segments go first, so what remains always ends at the first empty group.

@@ -62,6 +62,12 @@ struct WalFence {
     NL_FIELDS(WalFence, (1, position))
 };
 
+struct WalListing {
+    std::vector<WalArchive> archives{};
+    /// The IDs of the archives that no key opens, such as those of another cluster.
+    std::vector<std::string> skipped{};
+};
+
 class WalStore {
 public:
     /// The first key encrypts, and any of them decrypts.
@@ -83,7 +89,14 @@ public:
     /// continues. Call it before archiving anything else.
     Result<void> upload_spool(const std::string& volume, const std::string& series);
 
-    Result<std::vector<WalArchive>> archives();
+    /// `own` has the IDs that the cluster has recorded for its archivers. Errors: those of the
+    /// store; Corruption if no key opens one of those, or the parent of a readable archive, unless
+    /// that parent is provably another cluster's.
+    Result<WalListing> archives(const std::vector<std::string>& own);
+    /// Tells a damaged description from another cluster's key, by reading the archive's first and
+    /// last segment. Returns the archive's timeline if a key opens either, and 0 if no key does.
+    /// Errors: NotFound if it has no segments, and those of the store.
+    Result<std::uint32_t> readable_timeline(const std::string& id);
     /// Errors: NotFound, Corruption, and those of the store.
     Result<WalArchive> archive(const std::string& id);
     /// Call it after the segments that `archive` names are stored.
@@ -104,12 +117,15 @@ public:
     Result<std::set<std::string>> list(const std::string& directory);
     /// Returns the names of the snapshots in the volume's restic repository, without reading them.
     Result<std::set<std::string>> list_snapshots();
+    /// Returns a digest of the names and sizes of that repository's pack files.
+    Result<std::string> digest_of_packs();
 
     /// Deletes the segments before `number`. If it is interrupted, the next call continues.
     Result<void> remove_before(const WalArchive& archive, std::int64_t number);
     Result<void> remove(const WalArchive& archive);
 
 private:
+    std::string repository_directory() const;
     WalStore open_spool(const std::string& volume) const;
     Result<void> upload_spooled(WalStore& spool, const WalArchive& spooled);
     std::string segment_object(const WalArchive& archive, std::int64_t number) const;

@@ -8,6 +8,7 @@
 #include "wire/json.h"
 
 #include <algorithm>
+#include <ranges>
 
 namespace nl::agent {
 namespace {
@@ -211,16 +212,23 @@ Result<std::vector<std::string>> BackupArchive::backups() {
     return ids;
 }
 
+Result<void> BackupArchive::remove(const std::string& id) {
+    NL_TRY_VOID(store_.remove(prefix_ + manifest_object(id)));
+    return store_.remove(prefix_ + state_object(id));
+}
+
 Result<void> BackupArchive::prune(std::size_t keep, const std::string& current) {
     NL_TRY(auto unused, objects());
     NL_TRY(const auto ids, backups());
-    for (std::size_t i = 0; i < ids.size(); ++i) {
-        if (ids.size() - i > keep && ids[i] != current) {
+    std::size_t complete = 0;
+    for (const std::string& id : std::views::reverse(ids)) {
+        if (complete >= keep && id != current) {
             continue;
         }
-        NL_TRY(const BackupManifest retained, manifest(ids[i]));
-        unused.erase(manifest_object(ids[i]));
-        unused.erase(state_object(ids[i]));
+        NL_TRY(const BackupManifest retained, manifest(id));
+        complete += retained.has_only_state ? 0 : 1;
+        unused.erase(manifest_object(id));
+        unused.erase(state_object(id));
         for (const std::string& layer : retained.layers) {
             unused.erase(layer_object(layer));
         }

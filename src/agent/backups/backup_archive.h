@@ -28,6 +28,8 @@ struct BackupManifest {
     std::vector<std::string> server_nodes;
     /// The name of the host volume that is the store; empty for S3.
     std::string store_volume;
+    /// True if the backup has copied no volumes and no images.
+    bool has_only_state{};
     NL_FIELDS(
         BackupManifest,
         (1, region),
@@ -37,7 +39,8 @@ struct BackupManifest {
         (5, layers),
         (6, servers),
         (7, server_nodes),
-        (8, store_volume)
+        (8, store_volume),
+        (9, has_only_state)
     )
 };
 
@@ -68,7 +71,10 @@ public:
     Result<BackupManifest> manifest(const std::string& id);
     /// Returns the IDs of complete backups, oldest first.
     Result<std::vector<std::string>> backups();
+    /// Deletes a backup, but none of its layers.
+    Result<void> remove(const std::string& id);
     /// Deletes all objects that neither the backup `current` nor the newest `keep` backups need.
+    /// Backups that have only the state do not count towards `keep`.
     Result<void> prune(std::size_t keep, const std::string& current);
 
 private:

@@ -85,5 +85,18 @@ TEST_F(BackupArchiveTest, PruningRetainsWhatRemainingBackupsNeed) {
     );
 }
 
+TEST_F(BackupArchiveTest, ABackupOfOnlyTheStateDisplacesNoCompleteOne) {
+    for (const char* id : {"1", "3", "5"}) {
+        add_backup(id, {});
+    }
+    for (const char* id : {"2", "4"}) {
+        BackupManifest manifest;
+        manifest.has_only_state = true;
+        ASSERT_TRUE(archive_.commit(id, manifest));
+    }
+    ASSERT_TRUE(archive_.prune(2, "5"));
+    EXPECT_EQ(*archive_.backups(), (std::vector<std::string>{"3", "4", "5"}));
+}
+
 }  // namespace
 }  // namespace nl::agent

@@ -99,6 +99,7 @@ Result<std::vector<std::string>> BackupRun::run() {
         record.pin = result.pin;
         record.backups = result.backups;
         record.listed_store = result.listed_store;
+        record.volume_change = result.volume_change;
         record.state_backup_error.clear();
         record.summary = result.summary;
         record.problems = result.problems;
@@ -128,6 +129,7 @@ Result<void> BackupRun::back_up(WallTime started) {
     manifest.store_volume = config.volume;
     NL_TRY(const std::size_t images, back_up_images(archive, manifest));
     NL_TRY_VOID(commit(archive, id, manifest));
+    record_.volume_change = volume_change_;
     record_.summary = fmt::format(
         "{}: the state, keys and CA, {} and {}",
         id,
@@ -164,17 +166,19 @@ Result<void> BackupRun::run_for_state(const std::string& id) {
     if (parts_.is_cancelled()) {
         return fail(ErrorCode::Cancelled, "the backup was interrupted");
     }
-    const auto store_result = [done, id, pin, backups = record_.backups, store = store_version_](
-                                  api::ClusterBackupRecord& record
-                              ) {
-        record.state_backup_error = done ? "" : done.error().message;
-        record.backups = backups;
-        record.listed_store = store;
-        if (done) {
-            record.pin = pin;
-            record.state_backup = id;
-        }
-    };
+    const auto store_result =
+        [done, id, pin, backups = record_.backups, store = store_version_, change = volume_change_](
+            api::ClusterBackupRecord& record
+        ) {
+            record.state_backup_error = done ? "" : done.error().message;
+            record.backups = backups;
+            record.listed_store = store;
+            if (done) {
+                record.pin = pin;
+                record.state_backup = id;
+                record.volume_change = change;
+            }
+        };
     NL_TRY_VOID(execute(api::change_cluster_backup(context(), store_result)));
     return done;
 }
@@ -188,8 +192,26 @@ Result<void> BackupRun::back_up_only_state(const std::string& id) {
     BackupArchive archive = open_archive(store);
     NL_TRY(BackupManifest manifest, back_up_state(archive, id));
     manifest.store_volume = config.volume;
+    manifest.has_only_state = true;
+    // Earlier releases restore only the layers that the manifest lists.
+    NL_TRY(const auto images, api::stored_images(context()));
+    NL_TRY(auto present, archive.objects());
+    for (const api::StoredImage& image : images) {
+        for (const api::ImageLayer& layer : image.manifest.layers) {
+            const std::string key = api::image_key(image.namespace_, layer.digest);
+            if (present.erase(BackupArchive::layer_object(key)) > 0) {
+                manifest.layers.push_back(key);
+            }
+        }
+    }
     NL_TRY_VOID(commit(archive, id, manifest));
     io::log_info("server", "wrote the cluster backup {}: only the state, keys and CA", id);
+    // However many volumes are added, only one such backup follows each complete one.
+    if (const std::string& last = record_.state_backup;
+        last < id && !record_.backups.empty() && record_.backups.back() == last) {
+        // If this fails, retention deletes that backup later.
+        static_cast<void>(archive.remove(last));
+    }
     NL_TRY(record_.backups, newest_cluster_backups(archive));
     return {};
 }
@@ -286,23 +308,20 @@ Result<void> BackupRun::back_up_volume(const server::BackupVolume& volume, const
     const std::string job_id = fmt::format(
         "{}{}-{:.8}", server::backup_job_prefix(volume.type, volume.name), id, volume.series
     );
-    NL_TRY(const auto before, api::backup_status(context(), volume));
+    const std::string repository =
+        api::backup_repository_name(volume.namespace_, volume.type, volume.name);
+    NL_TRY(const auto before, api::backup_record(context(), repository));
     NL_TRY_VOID(execute(
         api::start_volume_backup(volume, job_id, is_scheduled_ ? record_.plan.keep : 0, context())
     ));
     NL_TRY_VOID(wait_for_job(volume.namespace_, job_id));
     NL_TRY(const auto after, api::backup_status(context(), volume));
-    NL_TRY(
-        auto known,
-        api::backup_record(
-            context(), api::backup_repository_name(volume.namespace_, volume.type, volume.name)
-        )
-    );
+    NL_TRY(auto known, api::backup_record(context(), repository));
     if (const std::string& error = known.series[volume.series].error;
         error.starts_with(model::kUnrestorableBackupPrefix)) {
         return fail(ErrorCode::Unavailable, "{}", error);
     }
-    if (after.last_backup_id != before.last_backup_id ||
+    if (api::last_backup_id(known, volume.series) != api::last_backup_id(before, volume.series) ||
         api::was_always_empty(known.series[volume.series])) {
         if (!after.warning.empty() && inconsistent_.size() < kRecordedProblemsMax) {
             inconsistent_.push_back(volume.name);
@@ -352,6 +371,9 @@ Result<void> BackupRun::wait_for_job(const std::string& ns, const std::string& j
 }
 
 Result<BackupManifest> BackupRun::back_up_state(BackupArchive& archive, const std::string& id) {
+    if (const api::Context before = context(); before.state) {
+        volume_change_ = api::last_volume_change(before);
+    }
     NL_TRY(const api::ServerAnswered saved, call_server(api::SaveSnapshot{}));
     const api::Context now = context();
     if (saved.keys.empty() || !now.state) {

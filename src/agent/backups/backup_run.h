@@ -27,8 +27,8 @@ public:
     /// Makes the backup, records the result, and returns its problems. Fails only if the result
     /// could not be recorded, in which case the backup remains due.
     Result<std::vector<std::string>> run();
-    /// Backs up only the state and the keys, which pauses no database and expires no backup. It
-    /// leaves the result of the last whole backup as it is. Fails if no backup was made.
+    /// Backs up only the state and the keys, which pauses no database and expires no complete
+    /// backup. It leaves the result of the last whole backup as it is. Fails if no backup was made.
     Result<void> run_for_state(const std::string& id);
 
 private:
@@ -61,6 +61,8 @@ private:
     bool is_scheduled_;
     /// The api::store_version() of the store that this backup goes to.
     std::int64_t store_version_{};
+    /// The api::last_volume_change() that the saved state includes.
+    std::int64_t volume_change_{};
     /// The names of the volumes whose backups are inconsistent.
     std::vector<std::string> inconsistent_;
 };

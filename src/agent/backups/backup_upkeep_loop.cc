@@ -31,6 +31,9 @@ BackupUpkeepLoop::~BackupUpkeepLoop() {
 void BackupUpkeepLoop::tick() {
     if (pump_.backend().leader().self && *writes_ == 0) {
         look_after_volumes();
+        for (api::Outcome& write : survey_.poll([this] { return pump_.backend().context(); })) {
+            carry_out("the store", std::move(write));
+        }
     }
     watch_store();
     static_cast<void>(loop_.run_at(io::now() + kUpkeepInterval, [this] { tick(); }));

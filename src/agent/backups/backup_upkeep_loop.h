@@ -1,6 +1,7 @@
 #pragma once
 // Runs api/backups/backup_upkeep.h on the leader, on a dedicated thread.
 
+#include "agent/backups/store_survey.h"
 #include "agent/http/api_pump.h"
 #include "api/backups/task_facts.h"
 #include "io/loop.h"
@@ -32,6 +33,7 @@ private:
     /// Valid while the store's directory is being read.
     std::future<api::StoreObservation> observation_;
     Instant next_observation_;
+    StoreSurvey survey_{host_volumes_, data_dir_};
     /// The number of writes in flight. Their callbacks may outlive this object.
     std::shared_ptr<std::atomic<int>> writes_ = std::make_shared<std::atomic<int>>(0);
     io::EventLoop loop_{{.name = "backup-upkeep"}};

@@ -19,6 +19,10 @@ namespace {
 constexpr Duration kBackupCheckInterval = seconds(1);
 /// The pause after a backup whose result could not be recorded.
 constexpr Duration kBackupRepeatDelay = seconds(15);
+/// Finding out whether a volume is new decrypts the records of all volumes.
+constexpr Duration kNewVolumeCheckInterval = seconds(3);
+/// The pause between two backups of the state for new volumes, so that many share one.
+constexpr Duration kNewVolumeBackupPause = seconds(10);
 /// A restore that has been unfinished for this long is reported as a failed backup.
 constexpr Duration kRestoreGracePeriod = hours(1);
 /// Requests to S3 can cost money, and a bucket cannot be swapped like a disk.
@@ -99,6 +103,7 @@ bool ClusterBackups::drop_restored_requests(
         latest.completed = latest.request_time < since ? latest.requested : latest.completed;
         if (!latest.plan.schedule.empty()) {
             latest.schedule_time = std::max(latest.schedule_time, since);
+            latest.volume_change = std::max(latest.volume_change, since);
         }
     };
     api::ClusterBackupRecord wanted = record;
@@ -161,12 +166,15 @@ void ClusterBackups::look_after_store(api::ClusterBackupRecord record, api::Cont
     if (!store || record.key.empty() || io::exists(parts_.data_dir + kRestoreManifestFile)) {
         return;
     }
-    if (io::now() >= next_state_backup_ &&
-        api::has_volume_newer_than_state_backup(record, context)) {
-        listing_.reset();
-        context.state = {};
-        back_up_state(std::move(record));
-        return;
+    if (io::now() >= next_state_backup_) {
+        next_state_backup_ = io::now() + kNewVolumeCheckInterval;
+        if (api::has_volume_newer_than_state_backup(record, context)) {
+            listing_.reset();
+            context.state = {};
+            back_up_state(std::move(record));
+            next_state_backup_ = std::max(next_state_backup_, io::now() + kNewVolumeBackupPause);
+            return;
+        }
     }
     if (!listing_ && io::now() >= next_listing_) {
         listing_.emplace(context, parts_.images, parts_.data_dir, record.key);

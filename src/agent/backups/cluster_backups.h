@@ -1,7 +1,7 @@
 #pragma once
 // Starts a cluster backup on the leader when one is requested or scheduled, after the CA has
-// changed, and when the store has none. It also corrects what a restored state says about backups
-// and volumes. Backups run one at a time on a dedicated thread.
+// changed, when the store has none, and after a volume's first backup. It also corrects what a
+// restored state says about backups and volumes. Backups run one at a time on a dedicated thread.
 
 #include "agent/backups/backup_run.h"
 #include "agent/backups/store_listing.h"

@@ -37,17 +37,13 @@ Outcome exchange_backup_keys(const Request& request, const PathValues&, const Co
     }
     return change_backup_keys(
         context,
-        [given, has_backups = !recorded_repositories(context).empty()](BackupKeys& all) {
-            // A new store's backup of the state has made a key that nothing uses yet. WAL that was
-            // written with it would keep the other cluster from reading their shared archives.
-            const bool is_unused = all.keys.empty() || (!all.saved && !has_backups);
-            const auto unused = is_unused ? std::ssize(all.keys) : 0;
+        [given](BackupKeys& all) {
             // An import shows that the user has a copy of the new key, but not of the existing
             // keys.
-            all.saved = all.saved || given.empty() || is_unused;
+            all.saved = all.saved || given.empty() || all.keys.empty();
             for (const std::string& key : given) {
                 if (std::ranges::count(all.keys, key) == 0) {
-                    all.keys.insert(all.keys.end() - unused, key);
+                    all.keys.push_back(key);
                 }
             }
         },

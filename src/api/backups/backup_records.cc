@@ -8,6 +8,7 @@
 #include "server/backups/backup_jobs.h"
 #include "wire/json.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace nl::api {
@@ -26,6 +27,10 @@ BytesView secret_bytes(const Context& context) {
 bool was_always_empty(const BackupSeries& series) {
     return series.backup_id.empty() &&
            (series.was_empty || series.error.contains(kEmptyVolumeError));
+}
+
+bool is_missing(const BackupRecord& record, const std::string& backup_id) {
+    return std::ranges::count(record.missing, backup_id) > 0;
 }
 
 std::string last_backup_id(const BackupRecord& record, const std::string& series) {

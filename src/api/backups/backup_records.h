@@ -3,6 +3,7 @@
 // the latest job results for each volume name. The backup store remains the authoritative list of
 // backups.
 
+#include "api/backups/task_facts.h"
 #include "api/context.h"
 #include "api/outcome.h"
 #include "api/runs/output_store.h"
@@ -53,6 +54,8 @@ struct BackupSeries {
     std::string restore_warning;
     /// As in ReportFacts, for the last successful backup.
     bool has_dump{};
+    /// When the store got its first backup of the volume; 0 if an earlier release made it.
+    std::int64_t first_backup_time{};
     NL_FIELDS(
         BackupSeries,
         (1, backup_time),
@@ -72,7 +75,8 @@ struct BackupSeries {
         (15, test_warning),
         (16, was_empty),
         (17, restore_warning),
-        (18, has_dump)
+        (18, has_dump),
+        (19, first_backup_time)
     )
 };
 
@@ -93,6 +97,9 @@ struct BackupRecord {
     std::vector<model::RestoreCheck> broken;
     /// The last archive that was restored by its ID, which settles a report of its fork.
     std::string copied_archive;
+    PackFacts packs{};
+    /// The IDs of the recorded backups that the leader did not find when it last listed the store.
+    std::vector<std::string> missing{};
     NL_FIELDS(
         BackupRecord,
         (1, series),
@@ -101,9 +108,13 @@ struct BackupRecord {
         (4, verify_error),
         (5, ended_plan),
         (6, broken),
-        (7, copied_archive)
+        (7, copied_archive),
+        (8, packs),
+        (9, missing)
     )
 };
+
+bool is_missing(const BackupRecord& record, const std::string& backup_id);
 
 /// Returns the ID of the volume's last successful backup, or "".
 std::string last_backup_id(const BackupRecord& record, const std::string& series);

@@ -67,6 +67,9 @@ void record_restore(
 void record_backup(BackupRecord& record, const model::BackupReport& report, WallTime now) {
     BackupSeries& series = record.series[report.series];
     if (!report.backup_id.empty()) {
+        if (series.backup_id.empty() || is_missing(record, series.backup_id)) {
+            series.first_backup_time = now.unix_ns;
+        }
         series.backup_time = now.unix_ns;
         series.backup_id = report.backup_id;
         series.size_bytes = report.size_bytes;
@@ -117,6 +120,9 @@ void record_backup_report(
         record.backups.assign(
             report.backups.end() - static_cast<std::ptrdiff_t>(count), report.backups.end()
         );
+        std::erase_if(record.missing, [&](const std::string& id) {
+            return std::ranges::count(report.backups, id, &model::VolumeBackup::id) > 0;
+        });
     }
     record_replacement(record, order, report);
     const std::string error = report.error.substr(0, kBackupErrorBytesMax);
@@ -145,6 +151,23 @@ void record_backup_report(
     }
     if (action == model::kBackUp && !report.series.empty()) {
         record_backup(record, report, now);
+    }
+}
+
+void record_packs(
+    BackupRecord& record,
+    const model::BackupOrder& order,
+    const model::BackupReport& report,
+    const PackFacts& packs
+) {
+    // A test that was skipped has a warning.
+    const bool has_failed_check =
+        !report.error.empty() && report.warning.empty() &&
+        (order.action == model::kVerifyBackups || order.action == model::kTestRestore);
+    if (order.action == model::kBackUp && !packs.digest.empty()) {
+        record.packs = packs;
+    } else if (has_failed_check || packs.may_have_loss) {
+        record.packs.may_have_loss = true;
     }
 }
 

@@ -15,6 +15,13 @@ void record_backup_report(
     WallTime started,
     WallTime now
 );
+/// Records what a backup has left behind, or that a failed verification or test casts doubt on it.
+void record_packs(
+    BackupRecord& record,
+    const model::BackupOrder& order,
+    const model::BackupReport& report,
+    const PackFacts& packs
+);
 void record_archive_report(
     ArchiveRecords& records, const model::BackupReport& report, WallTime now
 );

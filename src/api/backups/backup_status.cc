@@ -1,6 +1,7 @@
 #include "api/backups/backup_status.h"
 
 #include "api/backups/cluster_backup.h"
+#include "api/backups/store_identity.h"
 #include "model/allocation/end_reason.h"
 #include "server/backups/backup_databases.h"
 #include "server/backups/backup_jobs.h"
@@ -121,6 +122,44 @@ void add_backup_schedule(
         out.running_job_id.empty()) {
         out.problem = fmt::format("the backup scheduled for {} was missed", to_rfc3339(*due));
     }
+}
+
+/// Removes the backups that the store lacks from a copy of the record, so that the status does not
+/// offer them. Returns what the user should know about that, or "".
+std::string keep_stored_backups(
+    BackupRecord& record, const server::BackupVolume& volume, const Context& context
+) {
+    BackupSeries& own = record.series[volume.series];
+    if (own.backup_id.empty() && record.backups.empty()) {
+        return "";
+    }
+    const StoreProblem store = store_problem(context);
+    const auto is_lacking = [&](const std::string& id) {
+        return store.is_absent || is_missing(record, id);
+    };
+    std::erase_if(record.backups, [&](const model::VolumeBackup& one) {
+        return is_lacking(one.id);
+    });
+    if (own.backup_id.empty() || !is_lacking(own.backup_id)) {
+        return store.text;
+    }
+    const std::string lacking = fmt::format(
+        "the current store lacks the last backup, {}: back up again with `volume backup {}`",
+        own.backup_id,
+        volume.name
+    );
+    const auto older = std::ranges::find(
+        record.backups.rbegin(), record.backups.rend(), volume.series, &model::VolumeBackup::series
+    );
+    const bool has_older = older != record.backups.rend();
+    own.backup_id = has_older ? older->id : "";
+    own.backup_time = has_older ? older->time : 0;
+    own.warning = has_older && older->consistency == model::kInconsistentBackup
+                      ? "files changed while they were read"
+                      : "";
+    own.size_bytes = has_older ? own.size_bytes : 0;
+    own.added_bytes = 0;
+    return store.text.empty() ? lacking : store.text;
 }
 
 }  // namespace
@@ -288,6 +327,8 @@ Result<model::VolumeBackupStatus> backup_status(
         backup_repository_name(volume.namespace_, volume.type, volume.name);
     NL_TRY(BackupRecord record, backup_record(context, repository));
     NL_TRY(const BackupKeys keys, backup_keys(context));
+    const BackupSeries recorded = record.series[volume.series];
+    const std::string lacking = keep_stored_backups(record, volume, context);
     const BackupSeries& own = record.series[volume.series];
     model::VolumeBackupStatus out;
     out.namespace_ = volume.namespace_;
@@ -312,7 +353,7 @@ Result<model::VolumeBackupStatus> backup_status(
     NL_TRY(ArchiveRecords archives, archive_records(context, repository));
     const model::ArchiveProgress& archive = archives.series[volume.series].progress;
     if (const model::RestoreCheck* broken = broken_archive(record, archive.id)) {
-        out.restorable_time = broken->restorable_time;
+        out.restorable_time = record.backups.empty() ? 0 : broken->restorable_time;
     } else {
         // PostgreSQL is not started on files that changed while they were read.
         const bool is_usable = (own.warning.empty() || out.database != model::kPostgres) &&
@@ -327,8 +368,9 @@ Result<model::VolumeBackupStatus> backup_status(
     }
     add_backup_jobs(context, volume, own.tried_time, out);
     if (const auto job = backup_schedule(context, volume)) {
-        add_backup_schedule(context, *job, own, out);
+        add_backup_schedule(context, *job, recorded, out);
     }
+    add_backup_problem(out, lacking);
     if (!record.verify_error.empty()) {
         add_backup_problem(out, "the last verification failed: " + record.verify_error);
     }

@@ -54,8 +54,8 @@ Result<void> check_volume_unused(const Context& context, const server::BackupVol
 /// Returns the allocation's job ID, or a placeholder if it is in another namespace than the volume.
 std::string volume_user_name(const state::AllocView& user, const server::BackupVolume& volume);
 
-/// Returns the volume's backup status. Errors: Unavailable if this server cannot decrypt the
-/// records.
+/// Returns the volume's backup status, without the backups that the store is known to lack. Errors:
+/// Unavailable if this server cannot decrypt the records.
 Result<model::VolumeBackupStatus> backup_status(
     const Context& context, const server::BackupVolume& volume
 );

@@ -426,6 +426,15 @@ Result<PermitFacts> permit_facts(const BackupTask& task, const Context& context)
         volume && order.action == model::kRestoreBackup) {
         NL_TRY(out.restore, restore_facts(*volume, order, context));
     }
+    if (order.action == model::kArchiveWal) {
+        return out;
+    }
+    NL_TRY(const ArchiveRecords archives, archive_records(context, repository));
+    for (const auto& [series, archiver] : archives.series) {
+        out.own_archives.push_back(archiver.progress.id);
+    }
+    NL_TRY(const BackupRecord record, backup_record(context, repository));
+    out.packs = record.packs;
     return out;
 }
 
@@ -677,6 +686,7 @@ Outcome store_backup_report(
                 own != record.series.end() && !report.backup_id.empty()) {
                 own->second.has_dump = facts.has_dump;
             }
+            record_packs(record, order, report, facts.packs);
         },
         [ns,
          id = report.series,

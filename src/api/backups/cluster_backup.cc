@@ -1,6 +1,7 @@
 #include "api/backups/cluster_backup.h"
 
 #include "api/backups/backup_status.h"
+#include "api/backups/store_identity.h"
 #include "api/backups/uncovered_mounts.h"
 #include "api/cluster/cluster_ca.h"
 #include "api/cluster/internal_record.h"
@@ -16,6 +17,7 @@
 #include "wire/value_json.h"
 
 #include <algorithm>
+#include <set>
 
 namespace nl::api {
 namespace {
@@ -89,11 +91,15 @@ std::string summary_of_backups(
 
 Result<Value::Map> cluster_backup_fields(const Context& context) {
     NL_TRY(const ClusterBackupRecord record, cluster_backup_record(context));
-    const std::vector<std::string> backups = backups_in_current_store(record, context);
+    std::vector<std::string> backups = backups_in_current_store(record, context);
     std::vector<std::string> problems = record.problems;
     if (problems.empty() && backups.empty() && !record.plan.schedule.empty() &&
         !record.state_backup_error.empty()) {
         problems.push_back(record.state_backup_error);
+    }
+    const StoreProblem store = store_problem(context);
+    if (store.is_absent) {
+        backups.clear();
     }
     const auto list = [](const std::vector<std::string>& all) {
         return Value::List(all.begin(), all.end());
@@ -109,6 +115,7 @@ Result<Value::Map> cluster_backup_fields(const Context& context) {
         {"Completed", record.completed},
         {"Backups", list(backups)},
         {"Summary", summary_of_backups(record, backups)},
+        {"StoreProblem", store.text},
         {"Problems", list(problems)}
     };
 }
@@ -269,29 +276,43 @@ std::optional<WallTime> next_cluster_backup(
     return next && early ? std::min(next, early) : next;
 }
 
-bool has_volume_newer_than_state_backup(const ClusterBackupRecord& record, const Context& context) {
-    if (record.plan.schedule.empty() || record.listed_store != store_version(context.state) ||
-        record.backups.empty() || record.backups.back() != record.state_backup) {
-        return false;
+std::int64_t last_volume_change(const Context& context) {
+    std::int64_t out = 0;
+    // A change from before the clock was set back would make every backup outdated.
+    const auto note = [&](std::int64_t time) {
+        out = time <= context.wall.unix_ns ? std::max(out, time) : out;
+    };
+    std::set<std::string> backed_up;
+    for (const std::string& repository : recorded_repositories(context)) {
+        const BackupRecord record = backup_record(context, repository).value_or(BackupRecord{});
+        for (const auto& [id, series] : record.series) {
+            note(series.first_backup_time);
+            if (!series.backup_id.empty()) {
+                backed_up.insert(id);
+            }
+        }
     }
     for (const model::HostVolume& volume : context.state.host_volumes()) {
-        const auto schedule = backup_schedule(
-            context, {volume.namespace_, "host", volume.name, volume.node_id, false, volume.id}
-        );
-        const std::string changed = cluster_backup_id(
-            WallTime{std::max(volume.create_time, schedule ? schedule->submit_time : 0)}
-        );
-        // A change from before the clock was set back would make every backup outdated.
-        if (changed < record.state_backup || changed >= cluster_backup_id(context.wall)) {
-            continue;
-        }
-        const auto known =
-            backup_record(context, backup_repository_name(volume.namespace_, "host", volume.name));
-        if (known && !last_backup_id(*known, volume.id).empty()) {
-            return true;
+        if (backed_up.contains(volume.id)) {
+            const auto schedule = backup_schedule(
+                context, {volume.namespace_, "host", volume.name, volume.node_id, false, volume.id}
+            );
+            note(std::max(volume.create_time, schedule ? schedule->submit_time : 0));
         }
     }
-    return false;
+    return out;
+}
+
+bool has_volume_newer_than_state_backup(const ClusterBackupRecord& record, const Context& context) {
+    if (record.plan.schedule.empty() || record.listed_store != store_version(context.state) ||
+        record.backups.empty()) {
+        return false;
+    }
+    // Earlier releases did not record `volume_change`. The new backup needs a later ID.
+    const std::int64_t changed = last_volume_change(context);
+    return changed > record.volume_change &&
+           cluster_backup_id(WallTime{changed}) >= record.backups.back() &&
+           cluster_backup_id(context.wall) > record.backups.back();
 }
 
 std::span<const Route> cluster_backup_routes() {

@@ -41,10 +41,13 @@ struct ClusterBackupRecord {
     std::int64_t request_time{};
     /// The store_version() for which `backups` was listed; 0 if an earlier release wrote it.
     std::int64_t listed_store{};
-    /// The ID of the last backup that has only the state and the keys, which a store without any
-    /// backup gets at once, and the error of the last attempt to make one.
+    /// The ID of the last backup that has only the state and the keys, and the error of the last
+    /// attempt to make one. A store without any backup gets one at once, and a volume's first
+    /// backup is followed by one.
     std::string state_backup;
     std::string state_backup_error;
+    /// The last_volume_change() that the newest backup's state is known to include.
+    std::int64_t volume_change{};
     NL_FIELDS(
         ClusterBackupRecord,
         (1, key),
@@ -60,7 +63,8 @@ struct ClusterBackupRecord {
         (11, request_time),
         (12, listed_store),
         (13, state_backup),
-        (14, state_backup_error)
+        (14, state_backup_error),
+        (15, volume_change)
     )
 };
 
@@ -82,8 +86,10 @@ std::optional<WallTime> next_cluster_backup(
     const ClusterBackupRecord& record, const Context& context
 );
 
-/// Returns true if the store's newest cluster backup has only the state, and does not know a volume
-/// that has been backed up there. A restore would not bring that volume or its job back.
+/// Returns when a volume that has backups was last created, scheduled, or backed up for the first
+/// time. A state from before then does not bring that volume or its job back.
+std::int64_t last_volume_change(const Context& context);
+/// Returns true if the state in the store's newest cluster backup is that old.
 bool has_volume_newer_than_state_backup(const ClusterBackupRecord& record, const Context& context);
 
 /// Registers the job `job_id`, which backs up a volume with the commands of its schedule.

@@ -2,6 +2,7 @@
 
 #include "api/backups/cluster_backup.h"
 #include "api/cluster/internal_record.h"
+#include "api/handling/writing.h"
 #include "crypto/hash.h"
 #include "server/verdicts/evidence.h"
 #include "wire/json.h"
@@ -15,6 +16,7 @@ namespace nl::api {
 namespace {
 
 constexpr const char* kStoreRecordPath = "nomad/backups/_store";
+constexpr const char* kListingRecordPath = "nomad/backups/_listing";
 constexpr std::size_t kStoreMarkBytes = 8;
 constexpr std::size_t kKnownBackupsMax = 500;
 constexpr std::size_t kEarlierMarksMax = 32;
@@ -144,6 +146,12 @@ StoreRecord with_observation(
     return record;
 }
 
+StoreProblem listing_problem(const Context& context) {
+    const std::string json = read_internal_record(context, kListingRecordPath).value_or("{}");
+    const auto recorded = wire::from_json<StoreProblem>(json).value_or(StoreProblem{});
+    return recorded.store == store_version(context.state) ? recorded : StoreProblem{};
+}
+
 }  // namespace
 
 Result<StoreIdentity> store_identity(
@@ -186,6 +194,41 @@ Outcome record_store_observation(
         return then(context);
     }
     return write_internal_record({kStoreRecordPath, make, std::move(then)}, context);
+}
+
+StoreProblem store_problem(const Context& context) {
+    const StoreRecord record = current_store_record(context).value_or(StoreRecord{});
+    const auto store = output_store(context);
+    if (record.wrong_paths.empty() || !store) {
+        return listing_problem(context);
+    }
+    // If only a node lacks the share, the backups are still there.
+    const auto leader = record.wrong_paths.find(kLeaderObserver);
+    const bool is_absent = leader != record.wrong_paths.end();
+    return {
+        fmt::format(
+            "the store is absent{}: the directory {} is empty, or is not the one that this cluster "
+            "has used. {}",
+            is_absent ? "" : " on a node",
+            is_absent ? leader->second : record.wrong_paths.begin()->second,
+            wrong_store_advice(*store)
+        ),
+        is_absent
+    };
+}
+
+std::optional<Outcome> record_listing_problem(const StoreProblem& problem, const Context& context) {
+    if (listing_problem(context).text == problem.text) {
+        return std::nullopt;
+    }
+    return write_internal_record(
+        {.path = kListingRecordPath,
+         .make = [json = wire::to_json(problem)](const Context&) -> Result<std::string> {
+             return json;
+         },
+         .then = [](const Context& c) -> Outcome { return write_empty(c.state.index()); }},
+        context
+    );
 }
 
 std::optional<server::Condition> wrong_store_condition(const Context& context) {

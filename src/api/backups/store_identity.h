@@ -28,6 +28,22 @@ Outcome record_store_observation(
     AfterBackupWrite then
 );
 
+/// Why the recorded backups may not be there.
+struct StoreProblem {
+    /// Empty if no problem is known.
+    std::string text{};
+    /// True if the store is certainly not there.
+    bool is_absent{};
+    /// The store_version() that it applies to.
+    std::int64_t store{};
+    NL_FIELDS(StoreProblem, (1, text), (2, is_absent), (3, store))
+};
+
+StoreProblem store_problem(const Context& context);
+/// Returns the write that records how the leader's listing of the store has ended, or nullopt if
+/// that is known.
+std::optional<Outcome> record_listing_problem(const StoreProblem& problem, const Context& context);
+
 /// Returns a condition while a machine finds a directory that is not the store.
 std::optional<server::Condition> wrong_store_condition(const Context& context);
 

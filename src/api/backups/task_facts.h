@@ -11,6 +11,9 @@
 
 namespace nl::api {
 
+/// Begins the last line of a restore that has skipped WAL archives.
+inline constexpr std::string_view kSkippedArchivesWarning = "Warning: the restore has skipped ";
+
 /// Tells a directory store from an empty mount point or another store. A mark is the name of an
 /// empty file in the store's root.
 struct StoreIdentity {
@@ -68,17 +71,31 @@ struct RestoreFacts {
     )
 };
 
+/// What is known of the pack files of a restic repository. restic trusts its index, so a backup
+/// would otherwise refer to data that the store has lost.
+struct PackFacts {
+    /// Identifies the files that the last backup left behind; empty if they are unknown.
+    std::string digest{};
+    /// True if data may have been lost since, so that a backup cannot build on the last one.
+    bool may_have_loss{};
+    NL_FIELDS(PackFacts, (1, digest), (2, may_have_loss))
+};
+
 struct PermitFacts {
     StoreIdentity store{};
     RestoreFacts restore{};
-    NL_FIELDS(PermitFacts, (1, store), (2, restore))
+    /// The IDs of the repository's WAL archives that this cluster's archivers wrote last.
+    std::vector<std::string> own_archives{};
+    PackFacts packs{};
+    NL_FIELDS(PermitFacts, (1, store), (2, restore), (3, own_archives), (4, packs))
 };
 
 struct ReportFacts {
     StoreObservation store{};
     /// True if an inconsistent backup has a current dump.sql, or was prepared by a command.
     bool has_dump{};
-    NL_FIELDS(ReportFacts, (1, store), (2, has_dump))
+    PackFacts packs{};
+    NL_FIELDS(ReportFacts, (1, store), (2, has_dump), (3, packs))
 };
 
 /// Returns an object with the members of two objects.

@@ -96,11 +96,13 @@ struct StepExecutor {
         const BackupSeries& series = record.series[volume.id];
         server::KnownBackups out{
             .has_store = backup_store(context).has_value() && !keys.keys.empty(),
-            .recorded_id = series.backup_id,
+            .recorded_id = is_missing(record, series.backup_id) ? "" : series.backup_id,
             .was_empty = was_always_empty(series)
         };
         for (const model::VolumeBackup& backup : record.backups) {
-            out.listed_id = backup.series == volume.id ? backup.id : out.listed_id;
+            if (backup.series == volume.id && !is_missing(record, backup.id)) {
+                out.listed_id = backup.id;
+            }
         }
         return step_result(encode(out));
     }

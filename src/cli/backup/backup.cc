@@ -1,6 +1,7 @@
 // The `volume backup` and `volume restore` commands.
 #include "cli/backup/backup.h"
 
+#include "api/backups/task_facts.h"
 #include "base/strings.h"
 #include "cli/runs/job_result.h"
 #include "cli/volume/volume_move.h"
@@ -224,7 +225,18 @@ Result<int> follow_backup_job(Context& context, Api& api, Doc started) {
     if (context.env().err_is_terminal) {
         context.error("Waiting for job {}, which continues if this command is interrupted", job);
     }
-    return wait_for_result(context, api, job, started["EvalID"].text());
+    // The command has more to print, which must not bury this warning.
+    Environment env = context.env();
+    env.out = [&context](std::string_view text) {
+        const std::size_t at = text.find(api::kSkippedArchivesWarning);
+        const bool is_held = at != std::string_view::npos && text.ends_with('\n');
+        context.env().out(is_held ? text.substr(0, at) : text);
+        if (is_held) {
+            context.warn_last(std::string(strings::trim(text.substr(at))));
+        }
+    };
+    NL_TRY(Context follower, context.routed("job status", context.general_words(), &env));
+    return wait_for_result(follower, api, job, started["EvalID"].text());
 }
 
 Value backup_flags(const Context& context) {

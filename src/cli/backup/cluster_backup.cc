@@ -52,9 +52,12 @@ Result<int> show_cluster_backups(Context& context, Api& api) {
     if (!status["Backups"].list().empty()) {
         context.ui().section("Backups");
         context.ui().line(join(texts(status["Backups"].list()), "\n"));
-    } else {
+    } else if (status["StoreProblem"].text().empty()) {
         context.line("\nThe store has no cluster backup, so the recovery key restores nothing yet."
         );
+    }
+    if (const std::string problem = status["StoreProblem"].text(); !problem.empty()) {
+        context.line("\nWarning: {}", problem);
     }
     print_uncovered_mounts(context, status);
     warn_of_unsaved_recovery_key(context, status);

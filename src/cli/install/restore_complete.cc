@@ -5,6 +5,7 @@
 #include "cli/backup/uncovered_mounts.h"
 #include "cli/install/local_server.h"
 #include "cli/install/restore.h"
+#include "cli/install/restore_contents.h"
 #include "cli/operations/follow_operation.h"
 #include "cli/operations/restored_jobs.h"
 #include "cli/operator/operator_store.h"
@@ -159,6 +160,24 @@ Result<void> print_steps_after_restore(
     return {};
 }
 
+/// The cluster works without this list, so an error does not keep the restore from completing.
+void print_unrestored_volumes(
+    const Context& context, const Result<std::vector<std::string>>& lines
+) {
+    if (!lines) {
+        context.ui().warn(
+            "The store may have volumes that were not restored. They are in its directory "
+            "_backups, which could not be compared with the cluster: " +
+            lines.error().message
+        );
+    } else if (!lines->empty()) {
+        context.ui().warn(
+            "The store also has backups of these volumes, which were not restored:\n    " +
+            join(*lines, "\n    ")
+        );
+    }
+}
+
 /// Returns the operation that has restored the volumes, or null.
 Result<Value> restore_through_api(
     const Context& context, const install::Machine& machine, const agent::Config& config
@@ -185,6 +204,11 @@ Result<Value> restore_through_api(
     NL_TRY_VOID(retry_for(env, kFailoverTimeout, [&] {
         return api->put({"operator", "store"}, {}, store);
     }));
+    // Jobs are placed again as soon as the old servers' nodes are gone.
+    NL_TRY(const RestoreSource source, open_restore_source(context));
+    NL_TRY(
+        const auto missing_images, restore_needed_images(*api, machine, source, manifest.region)
+    );
     if (loads_state) {
         NL_TRY_VOID(remove_old_servers(*api, manifest));
         NL_TRY_VOID(io::remove_file(snapshot));
@@ -195,8 +219,15 @@ Result<Value> restore_through_api(
         const std::string own_id,
         install::is_node(config) ? own_node_id(*api) : Result<std::string>()
     );
-    NL_TRY(Value operation, restore_server_volumes(local, *api, manifest, own_id, context));
-    NL_TRY_VOID(print_steps_after_restore(context, *api, own_id));
+    Result<Value> operation = restore_server_volumes(local, *api, manifest, own_id, context);
+    if (operation) {
+        NL_TRY_VOID(print_steps_after_restore(context, *api, own_id));
+    }
+    for (const std::string& warning : missing_images) {
+        context.ui().warn(warning);
+    }
+    print_unrestored_volumes(context, describe_unrestored_volumes(*api, source, own_id));
+    NL_TRY_VOID(operation);
     NL_TRY_VOID(io::remove_file(data + agent::kRestoreManifestFile));
     NL_TRY_VOID(io::sync_directory(data + "/server"));
     return operation;

@@ -1,14 +1,12 @@
 // The first step of `install -restore`, which needs no agent.
 #include "agent/backups/backup_archive.h"
 #include "agent/backups/restore_files.h"
-#include "agent/backups/store_check.h"
-#include "agent/images/layer_store.h"
 #include "agent/managed_tls/ca_files.h"
 #include "api/backups/probe_name.h"
 #include "backup/cluster_probe.h"
 #include "base/strings.h"
 #include "cli/install/restore.h"
-#include "cli/operator/operator_store.h"
+#include "cli/install/restore_source.h"
 #include "cli/text_file.h"
 #include "io/files.h"
 #include "wire/json.h"
@@ -18,70 +16,6 @@
 
 namespace nl::cli {
 namespace {
-
-struct RestoreSource {
-    /// The absolute path of a store that is a directory; empty for S3.
-    std::string directory;
-    std::unique_ptr<drivers::OutputStore> store;
-    /// WAL is always below the normalized prefix, unlike the backups of some earlier releases.
-    std::unique_ptr<drivers::OutputStore> wal_store;
-};
-
-Result<RestoreSource> open_restore_source(const Context& context) {
-    const std::string given = context.text("restore");
-    std::error_code ignored;
-    if (std::filesystem::is_directory(given, ignored)) {
-        const std::string directory = std::filesystem::canonical(given, ignored);
-        return RestoreSource{
-            directory,
-            drivers::open_output_directory(directory, {}),
-            drivers::open_output_directory(directory, {})
-        };
-    }
-    NL_TRY(const Value body, read_store(context, given));
-    const auto field = [&](const char* name) { return Doc(body)[name].text(); };
-    const auto path = [&](const char* name) {
-        return field(name).substr(0, field(name).find_last_not_of('/') + 1);
-    };
-    if (field("Kind") != "s3") {
-        return failure(
-            "{} has no s3 block; for a store in a shared directory, pass that directory to "
-            "-restore",
-            given
-        );
-    }
-    if (field("Bucket").empty() || field("Region").empty() || field("AccessKeyID").empty() ||
-        field("SecretAccessKey").empty()) {
-        return failure(
-            "{} must set bucket, region, access_key_id and secret_access_key; the last two can "
-            "also be in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
-            given
-        );
-    }
-    api::OutputStoreConfig config;
-    config.kind = "s3";
-    config.endpoint = path("Endpoint");
-    config.bucket = field("Bucket");
-    config.region = field("Region");
-    config.prefix = path("Prefix");
-    config.access_key_id = field("AccessKeyID");
-    config.secret_access_key = field("SecretAccessKey");
-    config.session_token = field("SessionToken");
-    config.addressing = field("Addressing");
-    // The first request is retried only briefly, so that a mistake in the file shows at once.
-    NL_TRY(auto store, agent::open_s3_store(config, {}));
-    NL_TRY(const auto present, store->list(agent::kClusterBackupDirectory));
-    const auto is_backup = [](const io::S3Object& object) {
-        return object.name.starts_with(agent::kClusterBackupDirectory);
-    };
-    if (std::ranges::none_of(present, is_backup)) {
-        config.prefix = agent::normalized_store_prefix(config.prefix);
-    }
-    NL_TRY(store, agent::open_s3_store(config, {}, agent::kBackupTransferRetry));
-    config.prefix = agent::normalized_store_prefix(path("Prefix"));
-    NL_TRY(auto wal_store, agent::open_s3_store(config, {}, agent::kBackupTransferRetry));
-    return RestoreSource{"", std::move(store), std::move(wal_store)};
-}
 
 /// The restored cluster would stop the original's databases through the store.
 Result<void> check_original_is_gone(
@@ -119,48 +53,6 @@ Result<std::string> choose_cluster_backup(const Context& context, agent::BackupA
         return failure("the store has no backup \"{}\"; it has {}", wanted, join(ids, ", "));
     }
     return wanted.empty() ? ids.back() : wanted;
-}
-
-Result<void> download_object(
-    agent::BackupArchive& archive, const std::string& name, const std::string& path
-) {
-    NL_TRY_VOID(io::make_directories(path.substr(0, path.rfind('/'))));
-    NL_TRY(const auto file, io::SpoolFile::create_for(path));
-    NL_TRY_VOID(archive.read(name, [&](BytesView data) { return file->append(data); }));
-    return file->commit();
-}
-
-/// Puts the layers that the cluster's image storage lacks back there, where every server finds
-/// them.
-Result<void> restore_layers(
-    const Context& context,
-    const install::Machine& machine,
-    drivers::OutputStore& store,
-    agent::BackupArchive& archive,
-    const agent::BackupManifest& manifest
-) {
-    const std::string prefix = agent::layer_prefix(manifest.region);
-    const std::string spool = machine.at(install::kInstalledData) + "/restore.layer";
-    NL_TRY(const auto present, store.list(prefix));
-    for (const std::string& layer : manifest.layers) {
-        if (std::ranges::count(present, prefix + layer, &io::S3Object::name) > 0) {
-            continue;
-        }
-        const auto downloaded =
-            download_object(archive, agent::BackupArchive::layer_object(layer), spool);
-        if (!downloaded && (downloaded.error().code == ErrorCode::Corruption ||
-                            downloaded.error().code == ErrorCode::NotFound)) {
-            // An image can be built again, so it must not prevent the recovery of the data.
-            context.ui().warn(
-                "An image was not restored, so deploy it again: " + downloaded.error().message
-            );
-            continue;
-        }
-        NL_TRY_VOID(downloaded);
-        NL_TRY_VOID(store.put_file(prefix + layer, spool, {}, [](const io::S3Upload&) {}));
-        NL_TRY_VOID(io::remove_file(spool));
-    }
-    return {};
 }
 
 /// Returns the configuration that makes `directory` the store, unless another file defines it.
@@ -252,10 +144,16 @@ Result<bool> download_backup(
     NL_TRY(const std::string config, install::first_config_text(machine, wanted, found.others));
     const std::string store_config = store_volume_config(found, manifest, source.directory);
 
-    NL_TRY_VOID(check_original_is_gone(context, *source.wal_store, strings::trim(key)));
+    NL_TRY_VOID(check_original_is_gone(context, *source.volume_store, strings::trim(key)));
     context.line("Downloading the backup {}", id);
     NL_TRY_VOID(machine.create_directory(install::kInstalledData, 0711));
-    NL_TRY_VOID(restore_layers(context, machine, *source.store, archive, manifest));
+    NL_TRY(
+        const StringMap lost,
+        restore_layers(machine, *source.store, archive, manifest.region, manifest.layers)
+    );
+    for (const auto& [layer, error] : lost) {
+        context.ui().warn("An image was not restored, so deploy it again: " + error);
+    }
     const std::string snapshot = data + agent::kRestoreSnapshotFile;
     NL_TRY_VOID(download_object(archive, agent::BackupArchive::state_object(id), snapshot));
     NL_TRY_VOID(io::write_file_atomic(snapshot + ".key", manifest.snapshot_key + "\n"));

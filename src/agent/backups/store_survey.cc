@@ -1,0 +1,172 @@
+#include "agent/backups/store_survey.h"
+
+#include "agent/backups/restore_files.h"
+#include "agent/backups/store_check.h"
+#include "agent/backups/store_mark.h"
+#include "agent/images/layer_store.h"
+#include "api/backups/cluster_backup.h"
+#include "api/handling/writing.h"
+#include "io/clock.h"
+#include "io/files.h"
+
+#include <set>
+#include <thread>
+
+namespace nl::agent {
+namespace {
+
+/// Requests to S3 can cost money, and a bucket cannot be swapped like a disk.
+constexpr Duration kDirectorySurveyInterval = seconds(15);
+constexpr Duration kBucketSurveyInterval = hours(1);
+constexpr Duration kFailedSurveyInterval = seconds(15);
+/// A store that takes longer than this is reported as not responding.
+constexpr Duration kSurveyTimeout = seconds(30);
+/// A cancelled request to S3 ends within this time.
+constexpr std::chrono::seconds kSurveyCancelWait{2};
+
+Map<std::vector<std::string>> recorded_backups(const api::Context& context) {
+    Map<std::vector<std::string>> out;
+    for (const std::string& repository : api::recorded_repositories(context)) {
+        const auto record = api::backup_record(context, repository).value_or(api::BackupRecord{});
+        std::set<std::string> ids;
+        for (const model::VolumeBackup& backup : record.backups) {
+            ids.insert(backup.id);
+        }
+        for (const auto& [series, last] : record.series) {
+            ids.insert(last.backup_id);
+        }
+        ids.erase("");
+        if (!ids.empty()) {
+            out[repository].assign(ids.begin(), ids.end());
+        }
+    }
+    return out;
+}
+
+Result<Map<std::vector<std::string>>> missing_backups(
+    drivers::OutputStore& store, Map<std::vector<std::string>> recorded, bool is_directory
+) {
+    for (auto& [repository, ids] : recorded) {
+        const std::string directory = fmt::format("_backups/{}/snapshots/", repository);
+        const auto listed = store.list(directory);
+        // A server that does not run as root cannot read restic's directories.
+        if (!listed && is_directory && listed.error().code == ErrorCode::PermissionDenied) {
+            ids.clear();
+            continue;
+        }
+        NL_TRY_VOID(listed);
+        std::erase_if(ids, [&](const std::string& id) {
+            return std::ranges::any_of(*listed, [prefix = directory + id](const io::S3Object& one) {
+                return one.name.starts_with(prefix);
+            });
+        });
+    }
+    return recorded;
+}
+
+}  // namespace
+
+StoreSurvey::~StoreSurvey() {
+    *is_cancelled_ = true;
+    if (listing_.valid()) {
+        listing_.wait_for(kSurveyCancelWait);
+    }
+}
+
+void StoreSurvey::start(const api::Context& context) {
+    due_ = io::now() + kDirectorySurveyInterval;
+    auto config = api::backup_store(context);
+    const auto identity = api::store_identity(context);
+    Backups recorded = recorded_backups(context);
+    // A restore from an incomplete copy of the store must fail, and not skip the missing volumes.
+    const bool is_restoring = io::exists(data_dir_ + kRestoreManifestFile);
+    if (!config || !identity || recorded.empty() || is_restoring) {
+        return;
+    }
+    is_bucket_ = config->kind == "s3";
+    const auto directory = host_volumes_.find(config->volume);
+    if (!is_bucket_ && directory == host_volumes_.end()) {
+        return;
+    }
+    // restic normalizes the prefix.
+    config->prefix = normalized_store_prefix(config->prefix);
+    std::packaged_task<Result<Backups>()> list(
+        [store = *config,
+         path = is_bucket_ ? std::string() : directory->second,
+         data_dir = data_dir_,
+         wanted = *identity,
+         all = std::move(recorded),
+         flag = is_cancelled_]() -> Result<Backups> {
+            const auto is_cancelled = [flag] { return flag->load(); };
+            if (path.empty()) {
+                NL_TRY(const auto bucket, open_s3_store(store, is_cancelled));
+                return missing_backups(*bucket, all, false);
+            }
+            // The wrong directory is reported by itself, and says nothing about the store.
+            if (!observe_store(path, data_dir, wanted, StoreUse::Read).wrong_path.empty()) {
+                return Backups{};
+            }
+            return missing_backups(*drivers::open_output_directory(path, is_cancelled), all, true);
+        }
+    );
+    listing_ = list.get_future();
+    started_ = io::now();
+    std::thread(std::move(list)).detach();
+}
+
+std::vector<api::Outcome> StoreSurvey::poll(const std::function<api::Context()>& make_context) {
+    const api::Context context = make_context();
+    if (!context.state) {
+        return {};
+    }
+    if (const std::int64_t store = api::store_version(context.state); store != store_) {
+        *is_cancelled_ = true;
+        is_cancelled_ = std::make_shared<std::atomic<bool>>(false);
+        listing_ = {};
+        store_ = store;
+        due_ = {};
+    }
+    if (!listing_.valid()) {
+        if (io::now() >= due_) {
+            start(context);
+        }
+        return {};
+    }
+    std::vector<api::Outcome> writes;
+    api::StoreProblem problem{.store = store_};
+    if (listing_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
+        if (io::now() < started_ + kSurveyTimeout) {
+            return {};
+        }
+        problem.text = "the store does not respond, so its backups may not be there";
+    } else if (const auto missing = listing_.get(); !missing) {
+        due_ = io::now() + kFailedSurveyInterval;
+        problem.is_absent = missing.error().code == ErrorCode::NotFound;
+        problem.text = fmt::format(
+            "the store {}: {}",
+            problem.is_absent ? "is absent" : "cannot be listed",
+            missing.error().message
+        );
+    } else {
+        due_ = io::now() + (is_bucket_ ? kBucketSurveyInterval : kDirectorySurveyInterval);
+        for (const auto& [repository, ids] : *missing) {
+            if (const auto known = api::backup_record(context, repository);
+                known && known->missing != ids) {
+                writes.push_back(api::change_backup_record(
+                    make_context(),
+                    repository,
+                    [lacking = ids](api::BackupRecord& record) { record.missing = lacking; },
+                    [](const api::Context& c) -> api::Outcome {
+                        return api::write_empty(c.state.index());
+                    }
+                ));
+            }
+        }
+    }
+    if (auto write = api::record_listing_problem(problem, context)) {
+        writes.push_back(std::move(*write));
+    }
+    return writes;
+}
+
+}  // namespace nl::agent
