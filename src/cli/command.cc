@@ -148,6 +148,11 @@ CommandBuilder& CommandBuilder::runs_a_program() {
     return *this;
 }
 
+CommandBuilder& CommandBuilder::has_plain_arguments() {
+    command_->has_plain_arguments = true;
+    return *this;
+}
+
 CommandBuilder& CommandBuilder::help_path(std::string_view path) {
     command_->help_path = path;
     return *this;

@@ -64,6 +64,8 @@ struct Command {
     Family family{Family::Http};
     /// Words after the first argument belong to another program and are not searched for -help.
     bool runs_a_program{false};
+    /// No argument starts with a dash, so such a word is a flag wherever it stands.
+    bool has_plain_arguments{false};
     bool hidden{false};
     std::vector<std::string> aliases{};
     /// Names the help page in the hint after an argument error where Nomad names another one.
@@ -117,6 +119,7 @@ public:
     CommandBuilder& alias(std::string_view path);
     CommandBuilder& hidden();
     CommandBuilder& runs_a_program();
+    CommandBuilder& has_plain_arguments();
     CommandBuilder& help_path(std::string_view path);
     CommandBuilder& from_batch_queue();
     CommandBuilder& misuse(int exit_code);

@@ -1,6 +1,7 @@
 #include "cli/completion.h"
 
 #include "cli/context.h"
+#include "cli/everyday/target.h"
 
 #include <algorithm>
 #include <array>
@@ -41,14 +42,64 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 12> kArgumen
     {"plugin", "plugins"},
 }};
 
+std::vector<std::string> search_ids(Api& api, std::string_view kind, const std::string& prefix) {
+    const auto answer = api.post({"search"}, {}, Value::Map{{"Prefix", prefix}, {"Context", std::string(kind)}});
+    return answer ? texts(Doc(*answer)["Matches"][kind].list()) : std::vector<std::string>();
+}
+
+/// Completes a command that takes jobs and services. `typed` has the finished arguments.
+std::vector<std::string> complete_job_or_service(
+    const Context& context,
+    Api& api,
+    const Command& command,
+    const std::vector<std::string>& typed,
+    const std::string& unfinished
+) {
+    std::vector<std::string> out;
+    Value job = typed.empty() ? Value() : api.get_for_display({"job", typed.front()});
+    const bool is_job_named = !job.is_null();
+    if (!is_job_named && command.usage.contains("[<job>]")) {
+        const auto project = for_display(find_project(context, ProjectSearch::JobFileOnly));
+        job = project ? project->job().value() : Value();
+    }
+    // The words after the service of `exec` are its command.
+    const bool is_past_service = command.runs_a_program && typed.size() > (is_job_named ? 1U : 0U);
+    for (const JobService& service : is_past_service ? std::vector<JobService>() : list_services(job)) {
+        const std::string& name = command.usage.contains("<group>") ? service.group : service.name;
+        if (name.starts_with(unfinished) && std::ranges::count(out, name) == 0) {
+            out.push_back(name);
+        }
+    }
+    if (typed.empty()) {
+        std::ranges::move(search_ids(api, "jobs", unfinished), std::back_inserter(out));
+    }
+    if (typed.empty() && out.empty() && find_flag(command.flags, "job") != nullptr) {
+        return search_ids(api, "allocs", unfinished);
+    }
+    return out;
+}
+
+/// Returns the finished arguments among the words that follow the command's path.
+std::vector<std::string> finished_arguments(const Command& command, std::span<const std::string> words) {
+    const auto line = parse_flags(
+        command.flags + general_flags(command.family),
+        words.first(words.empty() ? 0 : words.size() - 1),
+        command.runs_a_program ? FlagOrder::First : FlagOrder::DeclaredAnywhere
+    );
+    return line ? line->arguments : std::vector<std::string>();
+}
+
 /// Ids that the cluster has for the command's first argument; none when it cannot be asked, and
 /// then quietly: a shell waits.
 std::vector<std::string> complete_argument(Context& context, const std::string& unfinished) {
     std::string path;
-    for (const std::string& word : context.arguments()) {
-        const std::string next = path.empty() ? word : path + " " + word;
-        path = context.registry().find(next) != nullptr || context.registry().is_group(next) ? next
-                                                                                             : path;
+    std::span<const std::string> rest = context.arguments();
+    for (; !rest.empty(); rest = rest.subspan(1)) {
+        const std::string next = path.empty() ? rest.front() : path + " " + rest.front();
+        if (context.registry().find(next) == nullptr && !context.registry().is_group(next)) {
+            break;
+        }
+        path = next;
     }
     const Command* command = context.registry().find(path);
     const std::size_t open = command == nullptr ? std::string::npos : command->usage.find('<');
@@ -67,11 +118,11 @@ std::vector<std::string> complete_argument(Context& context, const std::string& 
         context.ui().error(api.error().message);
         return {};
     }
-    const auto answer = (*api)->post(
-        {"search"}, {}, Value::Map{{"Prefix", unfinished}, {"Context", std::string(known->second)}}
-    );
-    return answer ? texts(Doc(*answer)["Matches"][known->second].list())
-                  : std::vector<std::string>();
+    if (command->usage.contains("<service>") || command->usage.contains("<group>")) {
+        const std::vector<std::string> typed = finished_arguments(*command, rest);
+        return complete_job_or_service(context, **api, *command, typed, unfinished);
+    }
+    return search_ids(**api, known->second, unfinished);
 }
 
 std::string source_line(std::string_view shell, const std::string& program) {
@@ -124,6 +175,9 @@ std::vector<std::string> complete(const Registry& registry, const std::vector<st
     } else if (path.empty() || registry.is_group(path)) {
         for (const std::string& word : registry.next_words(path)) {
             offer(word);
+        }
+        if (path.empty()) {
+            offer("submit");
         }
     }
     return {found.begin(), found.end()};
@@ -273,7 +327,7 @@ void add_completion_commands(Registry& registry) {
         .usage("<bash|zsh|fish>")
         .arguments(1, 1, "one argument: bash, zsh or fish")
         .help(
-            "Prints a script that completes commands and flags in that shell.\n\n"
+            "Prints a script that completes commands, flags and the names of jobs and services in that shell.\n\n"
             "Examples:\n\n"
             "  $ eval \"$(nomad-lite completion bash)\"\n"
             "  $ nomad-lite completion fish | source"

@@ -24,9 +24,14 @@ struct HelpSection {
     std::string_view words;
 };
 
+constexpr std::string_view kEverydayCommands = "deploy ps logs exec restart rollback down submit";
+constexpr std::string_view kGuide =
+    "Examples for applications and scripts: docs/guides/everyday-commands.md\n";
+
 // A group without sections has one alphabetical list.
 constexpr auto kHelpSections = std::to_array<HelpSection>({
-    {"", "Common commands", "deploy install top doctor run stop status alloc job node agent"},
+    {"", "Everyday commands", kEverydayCommands},
+    {"", "Common commands", "install top doctor run stop status alloc job node agent"},
     {"",
      "Applications and their data",
      "var volume service deployment queue slurm explain eval scaling fmt ui"},
@@ -48,8 +53,8 @@ constexpr auto kHelpSections = std::to_array<HelpSection>({
 });
 
 constexpr std::string_view kCommonTasks = R"(
-To run a script:            nomad-lite job submit -here -wait -- python3 fit.py
-To read a job's logs:       nomad-lite job logs JOB
+To run a script:            nomad-lite submit -here -wait -- python3 fit.py
+To read a job's logs:       nomad-lite logs JOB
 To give a job a secret:     nomad-lite var set nomad/jobs/JOB NAME=VALUE
 To make a backup:           nomad-lite cluster backup
 )";
@@ -343,6 +348,29 @@ std::string command_help(const Command& command, std::string_view program) {
     return out;
 }
 
+std::string short_help(const Registry& registry, std::string_view program) {
+    constexpr std::size_t kNameColumn = 10;
+    std::string out = fmt::format("Usage: {} <command> [options] [arguments]\n", program);
+    for (const auto& [title, words] :
+         {std::pair(
+              "Everyday commands, for this directory's project or a named job", kEverydayCommands
+          ),
+          std::pair("The cluster", std::string_view("status top doctor install"))}) {
+        out += fmt::format("\n{}:\n", title);
+        for (const std::string_view word : strings::split(words, " ")) {
+            const Command* command = registry.find(word);
+            NL_ASSERT(command != nullptr);
+            out += fmt::format("    {:<{}}{}\n", word, kNameColumn, command->synopsis);
+        }
+    }
+    return out + fmt::format(
+                     "\n{1}For all commands, run: {0} -help\n"
+                     "For help on a command, run: {0} <command> -help\n",
+                     program,
+                     kGuide
+                 );
+}
+
 std::string group_help(const Registry& registry, std::string_view path, std::string_view program) {
     std::string out = path.empty()
                           ? fmt::format("Usage: {} <command> [options] [arguments]\n\n", program)
@@ -386,6 +414,7 @@ std::string group_help(const Registry& registry, std::string_view path, std::str
     }
     if (path.empty()) {
         out += with_program_name(std::string(kCommonTasks), program);
+        out += kGuide;
     }
     out += fmt::format(
         "\nFor help on a command, run: {} {}<{}> -help\n",

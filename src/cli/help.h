@@ -20,6 +20,8 @@ std::string description(const Command& command);
 std::string command_help(const Command& command, std::string_view program);
 /// Returns the list of subcommands of `path`, or of top-level commands if `path` is empty.
 std::string group_help(const Registry& registry, std::string_view path, std::string_view program);
+/// Returns the everyday commands, on one screen.
+std::string short_help(const Registry& registry, std::string_view program);
 /// Returns a one-line summary of a command group.
 std::string group_synopsis(std::string_view path);
 

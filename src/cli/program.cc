@@ -5,6 +5,7 @@
 #include "cli/context.h"
 #include "cli/help.h"
 #include "cli/requests/command_trace.h"
+#include "cli/usage/usage_errors.h"
 #include "slurm/options.h"
 
 #include <algorithm>
@@ -102,27 +103,14 @@ bool asks_for_help(const Command& command, const std::vector<std::string>& words
     return false;
 }
 
-std::string argument_error(const Command& command, const ParsedLine& line) {
-    const std::vector<std::string>& arguments = line.arguments;
-    const bool by_job = std::ranges::any_of(command.flags, [](const FlagSpec& spec) {
-        return spec.name == "job" && spec.kind == FlagKind::Bool;
-    });
-    // Commands on an allocation that may be named by its job.
-    if (by_job && arguments.empty()) {
-        return line.flags.on("job") ? "A job ID is required" : "An allocation ID is required";
+FlagOrder flag_order_of(const Command& command) {
+    if (command.is_batch_queue() || command.has_plain_arguments) {
+        return FlagOrder::Anywhere;
     }
-    if (by_job && command.runs_a_program) {
-        return "A command is required";
-    }
-    std::string sentence = fmt::format("This command takes {}", command.arguments.words);
-    // A flag after the arguments is the usual reason, and Go's rules give no hint of it.
-    const auto late = std::ranges::find_if(arguments, [](const std::string& word) {
-        return word.size() > 1 && word[0] == '-';
-    });
-    if (late != arguments.end() && arguments.size() > command.arguments.most) {
-        sentence += fmt::format(" (flags such as {} must come before the arguments)", *late);
-    }
-    return sentence;
+    // Scripts rely on the commands that ignore everything from the first surplus word on.
+    return command.runs_a_program || command.arguments.surplus_ignored
+               ? FlagOrder::First
+               : FlagOrder::DeclaredAnywhere;
 }
 
 /// What a group without a command of its own ends with, in the manners of whoever it came from.
@@ -139,23 +127,12 @@ int unknown_word(
     const Environment& environment
 ) {
     const Ui ui(environment, ColorMode::Off, ColorMode::Off);
-    const std::string& word = found.rest.front();
-    std::vector<std::string> candidates = registry.next_words(found.path);
-    const std::string near = nearest(word, candidates);
-    const std::string prefix = found.path.empty() ? "" : found.path + " ";
-    const bool is_flag = word.starts_with('-');
-    std::string sentence = fmt::format(
-        "unknown {} \"{}{}\"", is_flag ? "flag" : "command", is_flag ? "" : prefix, word
-    );
-    if (!near.empty() && !is_flag) {
-        sentence += fmt::format("; did you mean \"{}{}\"?", prefix, near);
-    }
-    // Nomad prints the whole list; before a person's eyes it would push the sentence away.
+    // Nomad prints the whole list here, and its tests look for the first line.
     if (!environment.out_is_terminal) {
-        environment.out(group_help(registry, found.path, program));
+        const std::string page = group_help(registry, found.path, program);
+        environment.out(page.substr(0, page.find('\n') + 1));
     }
-    ui.error(sentence);
-    ui.error(fmt::format("For a list of commands try '{} {}-help'", program, prefix));
+    ui.error(unknown_command_message(registry, environment, program, found.path, found.rest));
     return found.path.empty() ? kUnknownCommand : group_misuse(found);
 }
 
@@ -174,7 +151,7 @@ int run_command(
         return 0;
     }
     const std::vector<FlagSpec> specs = command.flags + general_flags(command.family);
-    const FlagOrder order = command.is_batch_queue() ? FlagOrder::Anywhere : FlagOrder::First;
+    const FlagOrder order = flag_order_of(command);
     // `version` looks at nothing that follows it.
     const bool ignores_all = specs.empty() && command.arguments.surplus_ignored;
     auto line = parse_flags(specs, ignores_all ? std::vector<std::string>{} : words, order);
@@ -186,12 +163,7 @@ int run_command(
             parse_flags(specs, {}, order).value_or(ParsedLine{}),
             program
         );
-        // As unknown commands: the page for programs, the sentence alone for people.
-        if (command.family != Family::BatchQueue && !command.from_batch_queue &&
-            !environment.out_is_terminal) {
-            environment.out(command_help(command, program));
-        }
-        return context.usage_error(line.error().message);
+        return report_flag_error(context, words, line.error().message);
     }
     std::string ignored;
     if (command.arguments.surplus_ignored && line->arguments.size() > command.arguments.most) {
@@ -200,12 +172,9 @@ int run_command(
         }
         line->arguments.resize(command.arguments.most);
     }
-    const std::size_t count = line->arguments.size();
-    const bool wrong_count = count < command.arguments.least || count > command.arguments.most;
-    const std::string sentence = wrong_count ? argument_error(command, *line) : "";
     Context context(environment, registry, command, std::move(*line), program);
-    if (wrong_count) {
-        return context.usage_error(sentence);
+    if (has_wrong_argument_count(context)) {
+        return report_argument_count(context);
     }
     if (!ignored.empty()) {
         context.usage_error(
@@ -241,7 +210,7 @@ int run(
         return run_command(registry, *registry.find("slurm"), line, environment, program);
     }
     if (words.size() < 2) {
-        environment.out(group_help(registry, "", program));
+        environment.out(short_help(registry, program));
         return kUnknownCommand;
     }
     if (is_help(words[1])) {
@@ -259,7 +228,12 @@ int run(
     Found found = find_command(registry, spoken);
     if (found.command == nullptr) {
         if (found.rest.empty()) {
-            environment.out(group_help(registry, found.path, program));
+            const std::string message = bare_group_message(registry, environment, program, found.path);
+            if (message.empty()) {
+                environment.out(group_help(registry, found.path, program));
+            } else {
+                environment.err(message + "\n");
+            }
             return group_misuse(found);
         }
         if (is_help(found.rest.front())) {

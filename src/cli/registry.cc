@@ -146,6 +146,12 @@ Registry make_registry() {
     NL_COMMANDS(add_batch_queue_commands);
     NL_COMMANDS(add_job_list_commands);
     NL_COMMANDS(add_job_submit_commands);
+
+    // everyday/: last, because they take the flags of the commands for which they stand
+    NL_COMMANDS(add_change_commands);
+    NL_COMMANDS(add_down_command);
+    NL_COMMANDS(add_instance_commands);
+    NL_COMMANDS(add_ps_command);
     return registry;
 }
 

@@ -26,6 +26,10 @@ Result<Doc> only_node_named(const Value::List& nodes, const std::string& name) {
 
 Result<int> change_node_trust(Context& context, Api& api, bool trusts) {
     NL_TRY_OR(const Value nodes, api.get({"submitter", "trust"}), "Error listing the nodes");
+    // A mistyped name must not leave the command half done.
+    for (const std::string& name : context.arguments()) {
+        NL_TRY_VOID(only_node_named(Doc(nodes).list(), name));
+    }
     for (const std::string& name : context.arguments()) {
         NL_TRY(const Doc node, only_node_named(Doc(nodes).list(), name));
         const ApiPath path{"submitter", "trust", node["ID"].text()};

@@ -71,7 +71,7 @@ Result<int> run_action(Context& context) {
 }  // namespace
 
 void add_alloc_exec_commands(Registry& registry) {
-    registry.add("alloc exec", "Run a command in a task's environment", run_alloc_exec)
+    registry.add("alloc exec", "Run a command or a shell in a task's environment", run_alloc_exec)
         .usage("[options] <allocation> <command> [<argument>...]")
         .arguments(2, kManyArguments, "at least two arguments: <allocation> <command>")
         .help(
@@ -88,8 +88,7 @@ void add_alloc_exec_commands(Registry& registry) {
         .text_flag("task", "The name of the task.")
         .bool_flag("job", "Treat the argument as a job ID and use one of its allocations.")
         .text_flag("group", "With -job, use an allocation of this group.")
-        .runs_a_program()
-        .alias("exec");
+        .runs_a_program();
 
     registry.add("job action", "Run an action that a job defines", run_action)
         .argument("action")

@@ -225,8 +225,7 @@ void add_alloc_logs_commands(Registry& registry) {
         .text_flag("task", "The name of the task.")
         .bool_flag("job", "Treat the argument as a job ID and use one of its allocations.")
         .text_flag("group", "With -job, use an allocation of this group.")
-        .flag(verbose_flag())
-        .alias("logs");
+        .flag(verbose_flag());
 }
 
 }  // namespace nl::cli

@@ -124,11 +124,25 @@ std::optional<Command> job_submit_form(
     const auto for_queue = parse_flags(queue_flags, words, FlagOrder::Anywhere);
     const auto for_agent =
         parse_flags(command.flags + general_flags(command.family), words, FlagOrder::First);
+    Command form = command;
     if (!for_agent) {
+        // The batch queue's form would read -attach as -a with a value. In GNU parallel and Slurm,
+        // -a and -o name files.
+        const bool has_agent_flag = std::ranges::any_of(words, [&](const std::string& word) {
+            return find_flag(command.flags, flag_name(word)) != nullptr &&
+                   find_flag(queue_flags, flag_name(word)) == nullptr;
+        });
+        const bool names_file =
+            for_queue &&
+            (environment.file_exists(for_queue->flags.text("addr")) ||
+             for_queue->flags.text("output").find_first_of("./%") != std::string::npos);
+        if (has_agent_flag || names_file) {
+            form.batch_queue_form = nullptr;
+            return form;
+        }
         // An attached value, as in -ojson, is accepted only by the batch queue's form.
         return for_queue ? std::optional(queue) : std::nullopt;
     }
-    Command form = command;
     // In `job submit ls -al` and `job submit sort -o file`, the flag is the program's.
     const bool is_queue_line =
         for_queue && for_queue->arguments.size() <= 1 &&

@@ -1,4 +1,5 @@
 #include "cli/context.h"
+#include "cli/everyday/target.h"
 #include "cli/output/page_link.h"
 #include "cli/output/verdict_view.h"
 #include "cli/requests/lookup.h"
@@ -83,7 +84,9 @@ Result<int> run_status(Context& context) {
         return run_other(context, route(exact[0].first), {exact[0].second});
     }
     if (count == 0) {
-        return failure("No matches returned for query: \"{}\"", typed);
+        context.error("No matches returned for query: \"{}\"", typed);
+        explain_service_name(context, typed);
+        return printed_failure();
     }
     if (count == 1) {
         const auto& [name, ids] = *matches.begin();

@@ -1,8 +1,10 @@
 #include "cli/context.h"
+#include "cli/everyday/target.h"
 #include "cli/follow/monitor.h"
 #include "cli/requests/lookup.h"
 #include "cli/runs/cancel_items.h"
 #include "cli/runs/queue.h"
+#include "cli/usage/usage_errors.h"
 
 #include <algorithm>
 
@@ -96,6 +98,48 @@ Result<int> stop_one(Context& context, Api& api, const std::string& typed) {
     return monitor_evaluation(context, api, evaluation);
 }
 
+/// `job logs` and `job scale` take a group after the job, so users expect that here too. Returns the
+/// exit code if a later argument is no job, but a service of the first one or a mistyped flag.
+Result<std::optional<int>> refuse_misread_arguments(Context& context, Api& api) {
+    const std::vector<std::string>& words = context.arguments();
+    if (words.size() < 2) {
+        return std::nullopt;
+    }
+    const auto entry = find_job_entry(api, words.front(), true);
+    if (!entry && is_temporary(entry.error())) {
+        return std::unexpected(entry.error());
+    }
+    Value first;
+    if (entry && !entry->is_null()) {
+        const Doc stub(*entry);
+        NL_TRY(
+            first,
+            api.find_if_allowed({"job", stub["ID"].text()}, {{"namespace", stub["Namespace"].text()}})
+        );
+    }
+    for (auto word = words.begin() + 1; word != words.end(); ++word) {
+        const std::vector<JobService> services = find_services(first, *word);
+        if (services.empty() && flag_name(*word).empty()) {
+            continue;
+        }
+        NL_TRY(const Value other, find_job_entry(api, *word));
+        if (!other.is_null()) {
+            continue;
+        }
+        if (services.empty()) {
+            return report_unknown_flag(context, *word);
+        }
+        return failure(
+            "Nothing was stopped: \"{}\" is no job, but a part of job \"{}\", and this command "
+            "stops whole jobs.\n{}",
+            *word,
+            Doc(first)["ID"].text(),
+            advice_to_stop_service(context, first, services.front())
+        );
+    }
+    return std::nullopt;
+}
+
 Result<int> stop_jobs(Context& context, Api& api) {
     if (context.flags().given("item")) {
         for (const char* flag :
@@ -111,6 +155,10 @@ Result<int> stop_jobs(Context& context, Api& api) {
                 "Flag -item takes one job. To cancel several items, repeat -item"
             );
         }
+    }
+    NL_TRY(const std::optional<int> refusal, refuse_misread_arguments(context, api));
+    if (refusal) {
+        return *refusal;
     }
     const std::string chosen = api.settings().namespace_;
     int worst = 0;

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/uuid.h"
 #include "base/uuid_prefix.h"
+#include "cli/everyday/target.h"
 #include "cli/output/tables.h"
 #include "cli/output/verdict_view.h"
 
@@ -145,6 +146,7 @@ Result<FoundJob> find_job(
     if (jobs.empty()) {
         context.error("No {}job(s) with prefix or ID \"{}\" found", kind, typed);
         tell_other_namespaces(context, api, typed);
+        explain_service_name(context, std::string(typed));
         if (!filter.empty() && !api.get_for_display({"job", typed}).is_null()) {
             context.error("Job \"{}\" exists, but this command does not apply to that kind of job", typed);
         }

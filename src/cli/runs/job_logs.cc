@@ -1,12 +1,14 @@
-// `job logs` prints the output of all of a job's tasks, prefixing each line with its source.
+#include "cli/runs/job_logs.h"
+
 #include "base/bytes.h"
-#include "cli/context.h"
+#include "cli/everyday/target.h"
 #include "cli/output/tables.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/wait.h"
 #include "cli/runs/item_order.h"
 #include "cli/runs/raw_logs.h"
 #include "cli/runs/since.h"
+#include "cli/usage/usage_errors.h"
 
 #include <algorithm>
 #include <charconv>
@@ -43,7 +45,12 @@ public:
     void note(const std::string& allocation, const std::string& group) {
         if (!group.empty()) {
             names_.try_emplace(allocation, group);
+            groups_.try_emplace(allocation, group);
         }
+    }
+    const std::string& group_of(const std::string& allocation) {
+        static_cast<void>(of(allocation));
+        return groups_[allocation];
     }
     bool has_several_tasks(const std::string& allocation) const {
         return with_several_tasks_.contains(allocation);
@@ -53,7 +60,8 @@ public:
         return failed_[allocation];
     }
 
-    /// Errors: a request failed, so -failed may have left out allocations.
+    /// Errors: a request failed, so -failed or a selection of services may have left out
+    /// allocations.
     const Result<void>& status() const { return status_; }
 
 private:
@@ -81,6 +89,7 @@ private:
             const std::string name = alloc["Name"].text();
             const std::size_t index = name.rfind('[');
             const std::string id = alloc["ID"].text();
+            groups_[id] = group;
             names_[id] = copies[group] == 0 || index == std::string::npos
                              ? group
                              : group + name.substr(index);
@@ -130,6 +139,7 @@ private:
     std::string job_;
     bool only_failed_;
     std::map<std::string, std::string> names_;
+    std::map<std::string, std::string> groups_;
     std::map<std::string, bool> failed_;
     Result<void> status_;
     std::set<std::string> with_several_tasks_;
@@ -148,13 +158,13 @@ Result<std::optional<FoundJob>> find_job_with_retained_logs(Api& api, const std:
     return FoundJob{.id = typed, .namespace_ = {}, .stub = {}, .by_prefix = false};
 }
 
-Result<int> print_access_log(Context& context, Api& api) {
+Result<int> print_access_log(Context& context, Api& api, bool has_services) {
     for (const char* flag : {"since", "n", "task", "stdout", "stderr", "timestamps"}) {
         if (context.flags().given(flag)) {
             return fail(ErrorCode::InvalidArgument, "-access cannot be combined with -{}", flag);
         }
     }
-    if (context.on("failed") || !context.argument(1).empty()) {
+    if (context.on("failed") || !context.argument(1).empty() || has_services) {
         return fail(
             ErrorCode::InvalidArgument, "-access cannot be combined with -failed or a step"
         );
@@ -199,9 +209,13 @@ bool needs_log_times(const Context& context) {
 /// Assembles frames into lines. Unless they are followed, they are sorted by item and by time.
 class JobLogPrinter {
 public:
-    JobLogPrinter(const Context& context, StepNames& names, ItemOrder order)
+    /// `services` is empty if the servers have made the whole selection.
+    JobLogPrinter(
+        const Context& context, StepNames& names, std::vector<JobService> services, ItemOrder order
+    )
         : context_(context),
           names_(names),
+          services_(std::move(services)),
           order_(std::move(order)),
           shows_times_(shows_log_times(context)),
           sorts_((needs_log_times(context) || !order_.positions.empty()) && !context.on("f")) {}
@@ -219,7 +233,8 @@ public:
         if (allocation.empty() || (context_.on("failed") && !names_.failed(allocation))) {
             return;
         }
-        if (order_.replaced.contains(allocation)) {
+        if (order_.replaced.contains(allocation) ||
+            !is_selected(allocation, frame["Task"].text())) {
             return;
         }
         Line& partial = partial_[allocation + frame["Task"].text() + "/" + frame["Type"].text()];
@@ -301,6 +316,12 @@ private:
         std::int64_t file{-1};
     };
 
+    bool is_selected(const std::string& allocation, const std::string& task) {
+        return services_.empty() || std::ranges::any_of(services_, [&](const JobService& service) {
+                   return service.group == names_.group_of(allocation) && service.has_task(task);
+               });
+    }
+
     /// A stream's files are numbered from 0, and rotation deletes the oldest.
     void note_file(Line& stream, std::string_view path) {
         const std::string_view suffix = path.substr(path.rfind('.') + 1);
@@ -364,6 +385,7 @@ private:
 
     const Context& context_;
     StepNames& names_;
+    const std::vector<JobService> services_;
     const ItemOrder order_;
     const bool shows_times_;
     const bool sorts_;
@@ -384,9 +406,6 @@ Result<Query> job_logs_query(const Context& context) {
     }
     Query query = context.query({{"task", "task"}, {"n", "lines"}});
     query.emplace_back("follow", context.on("f") ? "true" : "false");
-    if (const std::string group = context.argument(1); !group.empty()) {
-        query.emplace_back("group", group);
-    }
     if (context.on("stdout") != context.on("stderr")) {
         query.emplace_back("type", context.on("stdout") ? "stdout" : "stderr");
     }
@@ -400,9 +419,65 @@ Result<Query> job_logs_query(const Context& context) {
     return query;
 }
 
-Result<int> run_job_logs(Context& context, Api& api) {
+/// Returns what the argument after the job selects. Logs outlive a group, so one that only earlier
+/// versions or allocations have counts too.
+Result<std::vector<JobService>> services_named(
+    Api& api, const std::string& job, const std::string& name
+) {
+    const std::vector<JobService> group{{.name = name, .group = name, .is_whole_group = true}};
+    const auto history = api.get({"job", job, "versions"});
+    if (!history && history.error().code == ErrorCode::PermissionDenied) {
+        // A token may read the logs without the job.
+        return group;
+    }
+    if (!history && history.error().code != ErrorCode::NotFound) {
+        return failure_of(history.error(), "Error retrieving job versions");
+    }
+    const Doc versions = history ? Doc(*history)["Versions"] : Doc();
+    if (std::ranges::any_of(versions.list(), [&](Doc one) {
+            return !job_group(one, name).is_null();
+        })) {
+        return group;
+    }
+    const auto is_of_group = [&](Doc alloc) { return alloc["TaskGroup"].text() == name; };
+    NL_TRY(const Value allocs, api.find_if_allowed({"job", job, "allocations"}));
+    if (std::ranges::any_of(Doc(allocs).list(), is_of_group)) {
+        return group;
+    }
+    if (std::vector<JobService> tasks = find_services(versions.at(0), name); !tasks.empty()) {
+        return tasks;
+    }
+    NL_TRY(const Value kept, api.find_if_allowed({"kept-logs"}, {{"job", job}}));
+    if (std::ranges::any_of(Doc(kept).list(), is_of_group)) {
+        return group;
+    }
+    if (versions.list().empty()) {
+        return failure("The retained logs of job \"{}\" have no group \"{}\"", job, name);
+    }
+    return unknown_service(versions.at(0), name);
+}
+
+/// Lets the servers make as much of the selection as they can, because they limit the streams.
+/// Returns true if that is all of it.
+bool select_in_query(
+    const Context& context, const std::vector<JobService>& services, Query& query
+) {
+    if (services.size() != 1) {
+        return services.empty();
+    }
+    const JobService& service = services.front();
+    query.emplace_back("group", service.group);
+    const bool is_one_task =
+        !service.is_whole_group && service.tasks.size() == 1 && context.text("task").empty();
+    if (is_one_task) {
+        query.emplace_back("task", service.tasks.front());
+    }
+    return service.is_whole_group || is_one_task;
+}
+
+Result<int> print_job_logs(Context& context, Api& api, std::vector<JobService> services) {
     if (context.on("access") && !context.on("raw")) {
-        return print_access_log(context, api);
+        return print_access_log(context, api, !services.empty());
     }
     NL_TRY(Query query, job_logs_query(context));
     NL_TRY(auto found, find_job_with_retained_logs(api, context.argument(0)));
@@ -412,8 +487,18 @@ Result<int> run_job_logs(Context& context, Api& api) {
     NL_TRY(const auto other, context.open_api());
     other->use_namespace(api.settings().namespace_);
     NL_TRY_VOID(choose_run(context, api, *found));
+    if (const std::string name = context.argument(1); !name.empty()) {
+        auto named = services_named(api, found->id, name);
+        if (!named && !flag_name(name).empty()) {
+            return report_unknown_flag(context, name);
+        }
+        NL_TRY(services, std::move(named));
+    }
     if (context.on("raw")) {
-        return print_raw_logs(context, api, found->id);
+        return print_raw_logs(context, api, found->id, services);
+    }
+    if (select_in_query(context, services, query)) {
+        services.clear();
     }
     StepNames names(*other, found->id, context.on("failed"));
     ItemOrder order;
@@ -427,7 +512,7 @@ Result<int> run_job_logs(Context& context, Api& api) {
     if (context.on("timestamps") || context.flags().given("since") || context.flags().given("n")) {
         order.positions.clear();
     }
-    JobLogPrinter printer(context, names, std::move(order));
+    JobLogPrinter printer(context, names, services, std::move(order));
     std::string rest;
     const auto done =
         api.stream({"job", found->id, "logs"}, std::move(query), [&](std::string_view bytes) {
@@ -447,10 +532,22 @@ Result<int> run_job_logs(Context& context, Api& api) {
     if (context.on("failed")) {
         NL_TRY_VOID_OR(names.status(), "Error finding the failed allocations");
     }
+    if (!services.empty()) {
+        NL_TRY_VOID_OR(names.status(), "Error finding the services' allocations");
+    }
     return is_readable ? 0 : 1;
 }
 
+Result<int> run_job_logs(Context& context, Api& api) {
+    return print_job_logs(context, api, {});
+}
+
 }  // namespace
+
+Result<int> print_service_logs(Context& context, const std::vector<JobService>& services) {
+    NL_TRY(Api* const api, context.api());
+    return print_job_logs(context, *api, services);
+}
 
 void add_job_logs_commands(Registry& registry) {
     registry.add("job logs", "Show the output of all tasks of a job", run_job_logs)

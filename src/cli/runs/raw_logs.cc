@@ -30,19 +30,22 @@ public:
               context.env().err(line + "\n");
           }) {}
 
-    Result<int> run() {
+    /// `groups` is empty for all items.
+    Result<int> run(const std::vector<std::string>& groups) {
         NL_TRY(items_, watcher_.all());
-        const std::string group = context_.argument(1);
         std::int64_t selected = 0;
         for (std::size_t position = 0; position < Doc(items_)["Items"].list().size(); ++position) {
-            if (group.empty() || item_at(position)["Group"].text() == group) {
+            if (groups.empty() ||
+                std::ranges::count(groups, item_at(position)["Group"].text()) > 0) {
                 NL_TRY_VOID(print_item(position));
                 ++selected;
             }
         }
         if (selected == 0) {
             return failure(
-                "job {} has no items{}", id_, group.empty() ? "" : " in the group " + group
+                "job {} has no items{}",
+                id_,
+                groups.empty() ? "" : " in the group " + join(groups, ", ")
             );
         }
         if (failed_ > 0) {
@@ -221,7 +224,9 @@ private:
 
 }  // namespace
 
-Result<int> print_raw_logs(const Context& context, Api& api, const std::string& id) {
+Result<int> print_raw_logs(
+    const Context& context, Api& api, const std::string& id, const std::vector<JobService>& services
+) {
     for (const char* flag : {"since", "n", "timestamps", "failed", "access"}) {
         if (context.flags().given(flag)) {
             return failure(
@@ -236,7 +241,14 @@ Result<int> print_raw_logs(const Context& context, Api& api, const std::string& 
     if (Doc(job)["Type"].text() != "batch") {
         return failure("-raw is for batch jobs; for one instance of {}, use `alloc logs`", id);
     }
-    return RawLogPrinter(context, api, id, job).run();
+    std::vector<std::string> groups;
+    for (const JobService& service : services) {
+        if (!service.is_whole_group) {
+            return failure("With -raw, select the task \"{}\" with -task", service.name);
+        }
+        groups.push_back(service.group);
+    }
+    return RawLogPrinter(context, api, id, job).run(groups);
 }
 
 }  // namespace nl::cli

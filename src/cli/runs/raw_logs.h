@@ -2,12 +2,17 @@
 // `job logs -raw` prints the bytes that the items of a batch job wrote, in the order of its inputs.
 
 #include "cli/context.h"
+#include "cli/everyday/services.h"
 
 #include <string>
+#include <vector>
 
 namespace nl::cli {
 
-/// Returns 1 if any output is missing or unfinished. It prints the rest anyway.
-Result<int> print_raw_logs(const Context& context, Api& api, const std::string& id);
+/// `services` is empty for all items. Returns 1 if any output is missing or unfinished. It prints
+/// the rest anyway.
+Result<int> print_raw_logs(
+    const Context& context, Api& api, const std::string& id, const std::vector<JobService>& services
+);
 
 }  // namespace nl::cli

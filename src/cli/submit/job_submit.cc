@@ -17,6 +17,7 @@
 #include "cli/submit/submitted_job.h"
 #include "cli/submit/submitter_environment.h"
 #include "drivers/files/file_times.h"
+#include "expr/capture_adapter.h"
 #include "model/runs/explicit_limit.h"
 #include "model/runs/submitted.h"
 
@@ -262,6 +263,32 @@ void warn_of_other_placeholders(const Context& context) {
     }
 }
 
+/// GNU parallel's syntax means nothing here, unless the command itself runs that program.
+void warn_of_parallel_syntax(const Context& context) {
+    const std::string line = join(context.arguments(), " ");
+    if (expr::contains_match(line, R"((^|[\s/;|&("'])(env_parallel|parallel|sem|rush)\s)")) {
+        return;
+    }
+    if (const std::string mark = expr::first_capture(line, R"((?:^|\s)(::::?\+?)(?:\s|$))");
+        !mark.empty()) {
+        context.ui().warn(fmt::format(
+            "The command gets {} and the words after it as they are. To run it for each input, use "
+            "-each 'PATTERN' or -here -each-line FILE, with {{}} for the input.",
+            mark
+        ));
+    }
+    // ${1} is the shell's, and [0-9]{1} is a part of a regular expression.
+    const std::string mark =
+        expr::first_capture(line, R"((?:^|[^$\])])(\{(?:1(?:\.|/|//|/\.)?|//|#|%)\}))");
+    if (!mark.empty()) {
+        context.ui().warn(fmt::format(
+            "The command gets {} as it is. With -each or -each-line, {{}} stands for the whole "
+            "input.",
+            mark
+        ));
+    }
+}
+
 std::string uploaded_file_times(
     const std::string& directory, const std::vector<ProjectEntry>& entries
 ) {
@@ -378,6 +405,7 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
     NL_TRY(const SubmittedFiles files, select_submitted_files(context));
     NL_TRY(Api* const api, context.api());
     warn_of_slurm_directives(context);
+    warn_of_parallel_syntax(context);
     if (context.on("here")) {
         return submit_here(context, *api, files, *environment, limits);
     }
@@ -499,6 +527,13 @@ Result<int> run_cluster_job_submit(Context& context) {
     return register_submitted_job(context, *api, submitted, {{"Resume", true}});
 }
 
+/// Only the last job would count, and so hide the failure of another.
+FlagSpec single_job_flag(std::string_view name, std::string_view help) {
+    FlagSpec flag = text_flag(name, help);
+    flag.once = true;
+    return flag;
+}
+
 }  // namespace
 
 void add_job_submit_commands(Registry& registry) {
@@ -564,7 +599,9 @@ void add_job_submit_commands(Registry& registry) {
             "to one for each core."
         )
         .list_flag(
-            "env", "A variable for the command, as NAME=VALUE or as the NAME of one of yours."
+            "env",
+            "A variable for the command, as NAME=VALUE or as the NAME of one of yours. Whoever may "
+            "read the job can see it."
         )
         .text_flag(
             "memory", "The memory limit of each item, such as 4G. Defaults to 300M without -here."
@@ -576,10 +613,11 @@ void add_job_submit_commands(Registry& registry) {
         .text_flag("image", "The container image to run it in.")
         .text_flag("driver", "The task driver, such as raw_exec to use the node's file system.")
         .bool_flag("print", "Print the job file instead of submitting it. -upload still uploads.")
-        .text_flag("attach", "Wait for this job, which was submitted earlier.")
-        .text_flag(
+        .flag(single_job_flag("attach", "Wait for this job, which was submitted earlier."))
+        .flag(single_job_flag(
             "resume", "Run the items of this job that have not succeeded, with the given limits."
-        );
+        ))
+        .alias("submit");
     add_batch_queue_submit_form(registry);
     add_job_shell_command(registry);
 }

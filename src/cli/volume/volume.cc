@@ -298,7 +298,61 @@ Result<std::string> csi_id(Context& context, Api& api) {
     );
 }
 
+/// Returns the volumes that have the argument as their name, each with its "Type". There are none if
+/// it is a volume's whole ID.
+Result<Value::List> volumes_with_name(Context& context, Api& api) {
+    const std::string typed = context.argument(0);
+    Value::List out;
+    for (const char* kind : {"csi", "host"}) {
+        if (context.flags().given("type") && kind_of(context) != kind) {
+            continue;
+        }
+        NL_TRY(const Value volumes, api.find_if_allowed({"volumes"}, {{"type", kind}}));
+        for (const Doc volume : Doc(volumes).list()) {
+            if (volume["ID"].text() == typed) {
+                return Value::List();
+            }
+            if (volume["Name"].text() == typed && !typed.empty()) {
+                Value::Map fields = volume.map();
+                fields["Type"] = kind;
+                out.emplace_back(std::move(fields));
+            }
+        }
+    }
+    return out;
+}
+
+Result<int> delete_named_volume(Context& context, Api& api, const Value::List& named) {
+    if (named.size() > 1) {
+        std::string ids;
+        for (const Doc one : named) {
+            ids += fmt::format("\n-type {} {}", one["Type"].text(), one["ID"].text());
+        }
+        return failure("Several volumes are named \"{}\", so give one's ID:{}", context.argument(0), ids);
+    }
+    const Doc volume(named.front());
+    const std::string id = volume["ID"].text();
+    const std::string question =
+        fmt::format("Delete volume \"{}\" ({}) and its data?", context.argument(0), id);
+    if (!context.on("yes") && context.declined(question, "Nothing was deleted.")) {
+        return 1;
+    }
+    api.use_namespace(volume["Namespace"].text());
+    const std::string path = volume["Type"].text() == "host" ? api_path({"volume", "host", id})
+                                                             : api_path({"volume", "csi", id, "delete"});
+    return remove(
+        context,
+        path,
+        context.query({{"force", "force"}}),
+        fmt::format("Successfully deleted volume \"{}\"!", id)
+    );
+}
+
 Result<int> delete_volume(Context& context, Api& api) {
+    NL_TRY_OR(const Value::List named, volumes_with_name(context, api), "Error querying volumes");
+    if (!named.empty()) {
+        return delete_named_volume(context, api, named);
+    }
     std::string id = context.argument(0);
     if (kind_of(context) == "host") {
         NL_TRY(id, whole_id(context, api_path({"volumes"}), "host", "volumes"));
@@ -411,10 +465,15 @@ void add_volume_commands(Registry& registry) {
 
     registry.add("volume delete", "Delete a volume and its data", delete_volume)
         .argument("vol id")
-        .help("Deletes a volume and its data permanently.")
+        .help(
+            "Deletes a volume and its data permanently. Instead of an ID, you can give a name that "
+            "only one volume has. The command then asks for confirmation."
+        )
+        .example("volume delete shop_data")
         .example("volume delete -type host 5a1c")
         .text_flag("type", "The volume type: host or csi.", "csi")
         .bool_flag("force", "Delete the volume even if its node is lost.")
+        .bool_flag("yes", "Delete a volume by its name without asking.")
         .flag(secret_flag());
 
     registry.add("volume deregister", "Deregister a CSI volume", deregister_volume)

@@ -1,0 +1,150 @@
+#include "cli/everyday/project.h"
+
+#include "cli/deploy/job_images.h"
+#include "cli/deploy/preview.h"
+#include "cli/deploy/project_files.h"
+#include "cli/deploy/project_job_file.h"
+#include "cli/deploy/provenance.h"
+#include "cli/text_file.h"
+#include "detect/application.h"
+
+#include <algorithm>
+#include <filesystem>
+
+namespace nl::cli {
+namespace {
+
+Result<Value> parse_project_file(const Environment& environment, const JobFile& file) {
+    const StringMap images = image_placeholders(file);
+    NL_TRY_OR(
+        ParsedJob parsed,
+        environment.parse_job(
+            {.source = file.text,
+             .filename = file.name,
+             .variable_files = {},
+             .variable_flags = {images.begin(), images.end()}}
+        ),
+        "Cannot parse {}",
+        file.name
+    );
+    return std::move(parsed.job);
+}
+
+/// Returns "" if the directory has no job file.
+Result<std::string> choose_project_file(const Context& context) {
+    const bool has_flag = find_flag(context.command().flags, "file") != nullptr;
+    if (has_flag && context.flags().given("file")) {
+        return context.text("file");
+    }
+    // A directory that cannot be listed is no project.
+    const std::vector<std::string> names = job_files_in(".").value_or(std::vector<std::string>());
+    if (names.size() > 1) {
+        return failure(
+            "This directory has several job files ({}). Name the job, or choose a file with -file.",
+            join(names, ", ")
+        );
+    }
+    return names.empty() ? "" : names.front();
+}
+
+/// Returns the file that `deploy` would write, if the directory has a container's definition.
+Result<std::optional<JobFile>> generate_project_file(const Context& context, Api& api) {
+    std::error_code error;
+    const std::string directory = std::filesystem::current_path(error).string();
+    if (error) {
+        return std::nullopt;
+    }
+    const detect::SourceTree tree = source_tree_of(directory);
+    if (!tree.has("Dockerfile") && detect::compose_file_in(tree).empty()) {
+        return std::nullopt;
+    }
+    // The notes of the conversion are for a deployment.
+    Environment silent = context.env();
+    silent.out = silent.err = [](std::string_view) {};
+    std::vector<std::string> words = context.general_words();
+    words.emplace_back("-output");
+    NL_TRY(const Context deploy, context.routed("deploy", words, &silent));
+    const auto generated = generate_project(deploy, api, directory, "");
+    if (!generated && is_temporary(generated.error())) {
+        return std::unexpected(generated.error());
+    }
+    return generated ? std::optional(generated->file) : std::nullopt;
+}
+
+}  // namespace
+
+FlagSpec project_file_flag() {
+    return text_flag(
+        "file", "The project's job file. Defaults to the directory's only *.nomad.hcl."
+    );
+}
+
+Result<std::optional<DirectoryProject>> find_project(const Context& context, ProjectSearch search) {
+    NL_TRY(const std::string path, choose_project_file(context));
+    if (path.empty() && search == ProjectSearch::JobFileOnly) {
+        return std::nullopt;
+    }
+    // The file may name a namespace, which must not affect the command's own requests.
+    NL_TRY(const auto api, context.open_api());
+    JobFile file;
+    if (path.empty()) {
+        NL_TRY(const auto generated, generate_project_file(context, *api));
+        if (!generated) {
+            return std::nullopt;
+        }
+        file = *generated;
+    } else {
+        file.name = std::filesystem::path(path).filename();
+        NL_TRY(file.text, read_text(context, path));
+    }
+    DirectoryProject out{.file_name = file.name};
+    NL_TRY(out.draft, parse_project_file(context.env(), file));
+    const Doc draft(out.draft);
+    const std::string& chosen = api->settings().namespace_;
+    out.id = draft["ID"].text();
+    out.namespace_ = draft["Namespace"].text_or(chosen == "*" ? "default" : chosen);
+    out.region = draft["Region"].text_or(api->settings().region);
+    api->use_namespace(out.namespace_);
+    api->use_region(out.region);
+    NL_TRY_OR(out.registered, api->find({"job", out.id}), "Error reading job \"{}\"", out.id);
+    if (path.empty() && out.registered.is_null()) {
+        return std::nullopt;
+    }
+    const auto same = check_same_project(*api, out.registered, draft, file.text, path.empty());
+    if (!same && is_temporary(same.error())) {
+        return std::unexpected(same.error());
+    }
+    if (!same) {
+        return failure(
+            "Job \"{0}\" was deployed from another project than this directory. If you mean that "
+            "job, give its name: {1} {2} {0}",
+            out.id,
+            context.program(),
+            context.command().path
+        );
+    }
+    return out;
+}
+
+Result<std::string> preview_of_branch(Api& api, const DirectoryProject& project) {
+    const std::string branch = git_output(".", {"symbolic-ref", "--short", "HEAD"});
+    if (branch.empty()) {
+        return "";
+    }
+    const std::string id = preview_id(project.id, branch);
+    NL_TRY(const Value job, api.find_if_allowed({"job", id}));
+    const bool is_preview = Doc(job)["Meta"][kPreviewOf].text() == project.id;
+    return is_preview && !Doc(job)["Stop"].flag() ? id : "";
+}
+
+std::string local_job_name(const Environment& environment) {
+    const std::vector<std::string> names = job_files_in(".").value_or(std::vector<std::string>());
+    if (names.size() != 1) {
+        return "";
+    }
+    const auto text = environment.read_file(names.front());
+    const auto job = parse_project_file(environment, {names.front(), text.value_or("")});
+    return job ? Doc(*job)["ID"].text() : "";
+}
+
+}  // namespace nl::cli
