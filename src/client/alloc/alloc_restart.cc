@@ -126,6 +126,7 @@ void AllocRunner::follow_restart(RunnerContext& c) {
 
 void AllocRunner::begin_restart(RunnerContext& c) {
     std::vector<std::string> checks = services_.checks().passing_deployment_checks();
+    restart_.was_working = is_working(c);
     restart_.start_limit = kRestartStartLimit;
     if (restart_.stage == RestartStage::Restarting) {
         // The instance may be healthy and still starting. Without the earlier restart's checks,
@@ -201,6 +202,9 @@ void AllocRunner::restart_tasks(RunnerContext& c) {
         // A batch task that comes after another one starts only when that one's work is done.
         if (accepted && has_run && !(is_batch && !task.after.empty())) {
             restart_.awaited.emplace(task.name, attempt);
+            if (restart_.was_working) {
+                runner->set_unproven_restart(true);
+            }
             time_to_stop = time_to_stop + task.shutdown_delay +
                            std::min(task.kill_timeout, c.settings.max_kill_timeout);
         }

@@ -199,7 +199,10 @@ void AllocRunner::update(RunnerContext& c, std::shared_ptr<const model::Allocati
             health_.count_from(c.now.instant - proof);
         }
     }
-    stopping_ = stopping_ || alloc_->desired_status != model::AllocDesiredStatus::Run;
+    if (!stopping_ && alloc_->desired_status != model::AllocDesiredStatus::Run) {
+        note_requested_replacement(c);
+        stopping_ = true;
+    }
     coordinate(c);
 }
 
@@ -390,6 +393,7 @@ Instant AllocRunner::deadline() const {
     if (terminal() || stopping_) {
         return at;
     }
+    at = std::min(at, restart_.proof_due);
     if (may_measure()) {
         at = std::min(at, measure_due_);
     }
@@ -540,6 +544,7 @@ void AllocRunner::coordinate(RunnerContext& c) {
     follow_rollout(c);
     sync_services(c);
     watch_restart(c);
+    watch_restart_proof(c);
     watch_limits(c);
     coordinate_network(c);
     watch_health(c);

@@ -215,6 +215,13 @@ private:
     /// Describes what the restarted tasks still lack, or returns "". Errors: they have failed.
     Result<std::string> restart_waits_for();
     void finish_restart(RunnerContext& c, const Result<void>& result);
+    // alloc_restart_proof.cc
+    /// Returns true for a service whose tasks run, pass their checks and are not in a crash loop.
+    bool is_working(const RunnerContext& c) const;
+    /// Call when the servers stop the allocation, before its tasks are told.
+    void note_requested_replacement(const RunnerContext& c);
+    /// Removes model::kUnprovenRestartDetail once the instance works again.
+    void watch_restart_proof(const RunnerContext& c);
     /// Returns true until the main tasks are up again after a restart of the whole group.
     bool is_group_restarting() const;
     /// Signals the tasks that are being restarted: the sidecars after the others have exited.

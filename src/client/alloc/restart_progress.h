@@ -61,6 +61,11 @@ struct RestartProgress {
     /// The tasks that must start again, with the attempt that the restart ends.
     std::map<std::string, std::uint64_t> awaited;
     bool had_group_services{};
+    /// The instance worked when the restart began.
+    bool was_working{};
+    /// When its tasks will have run long enough to prove the last restart, which may have its
+    /// result by then.
+    Instant proof_due{Instant::max()};
     Duration start_limit{kRestartStartLimit};
     /// The IDs of the checks that count for deployments and passed before the restart.
     std::vector<std::string> awaited_checks;

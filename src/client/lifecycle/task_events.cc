@@ -1,6 +1,7 @@
 #include "client/lifecycle/task_events.h"
 
 #include "model/allocation/task_event_words.h"
+#include "model/allocation/unproven_restart.h"
 #include "model/runs/node_faults.h"
 #include "model/runs/submitter_notes.h"
 
@@ -252,6 +253,7 @@ std::string log_words(const model::TaskEvent& event) {
 void append_event(model::TaskState& state, model::TaskEvent event, WallTime at) {
     event.time = at.unix_ns;
     if (state.events.size() >= kMaxTaskEvents) {
+        event.details.insert(state.events.front().details.extract(model::kUnprovenRestartDetail));
         state.events.erase(state.events.begin());
     }
     state.events.push_back(std::move(event));

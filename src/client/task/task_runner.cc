@@ -7,6 +7,7 @@
 #include "client/task/task_schedule.h"
 #include "model/allocation/event_cause.h"
 #include "model/allocation/instance_data.h"
+#include "model/allocation/unproven_restart.h"
 #include "model/runs/node_faults.h"
 #include "model/runs/signal_target.h"
 #include "model/runs/steps.h"
@@ -627,6 +628,25 @@ bool TaskRunner::start_over(RunnerContext& c, std::string reason, bool skip_shut
         return false;
     }
     return true;
+}
+
+bool TaskRunner::has_unproven_restart() const {
+    return std::ranges::any_of(state_.events, [](const model::TaskEvent& event) {
+        return event.details.contains(model::kUnprovenRestartDetail);
+    });
+}
+
+void TaskRunner::set_unproven_restart(bool is_unproven) {
+    if (state_.events.empty() || has_unproven_restart() == is_unproven) {
+        return;
+    }
+    for (model::TaskEvent& event : state_.events) {
+        event.details.erase(model::kUnprovenRestartDetail);
+    }
+    if (is_unproven) {
+        state_.events.back().details[model::kUnprovenRestartDetail] = "true";
+    }
+    changed_ = true;
 }
 
 void TaskRunner::wait_again(RunnerContext& c) {

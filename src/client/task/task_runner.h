@@ -102,6 +102,9 @@ public:
     /// Back to Waiting, from where its life-cycle lets it begin: also if it has ended. False
     /// if it neither runs nor has ended.
     bool start_over(RunnerContext& c, std::string reason, bool skip_shutdown_delay);
+    /// These read and write model::kUnprovenRestartDetail.
+    bool has_unproven_restart() const;
+    void set_unproven_restart(bool is_unproven);
     Result<void> signal(RunnerContext& c, int number);
     /// Somebody wants it to rest ("pause"), to run whatever its schedule says ("run"), or to follow
     /// its schedule again ("scheduled"; without one it runs). Stays so when the agent starts again.
