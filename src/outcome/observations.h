@@ -3,6 +3,7 @@
 
 #include "base/time.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -103,6 +104,7 @@ struct Allocation {
 
     bool runs() const { return is_wanted && status == Status::Running; }
     bool is_live() const { return runs() || (is_wanted && status == Status::Pending); }
+    bool is_paused() const { return std::ranges::any_of(tasks, &Task::is_paused); }
     std::string short_id() const { return id.substr(0, id.find('-')); }
 };
 using Allocations = std::vector<Allocation>;

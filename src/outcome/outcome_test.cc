@@ -4,16 +4,17 @@
 //   at SECONDS
 //   alloc ID STATUS WORD...   replaces that allocation; see allocation_of() for the words. `events`
 //                             lists KIND@TIME for its task, which is named after the group.
-//   change, deployment, check, steps, recovery, job, before, unanswered, leaving: see the scenario
-//   that reads them
+//   change, deployment, check, steps, recovery, job, before, unanswered, leaving, replacement,
+//   versions: see the scenario that reads them
 
 #include "outcome/deployment_judge.h"
-#include "outcome/restart_judge.h"
+#include "outcome/restart_gate.h"
 #include "outcome/task_failures.h"
 #include "outcome/value_judge.h"
 #include "release/testing/scenario.h"
 
 #include <algorithm>
+#include <memory>
 
 namespace nl::outcome {
 namespace {
@@ -73,6 +74,7 @@ Allocation allocation_of(const ScenarioLine& line) {
         .has_deployment_status = line.has("healthy"),
         .is_canary = line.has("canary"),
         .is_healthy = answer_at(line, "healthy"),
+        .has_unproven_restart = line.has("unproven"),
         .rollout =
             {line.has("waits"), line.has("turn"), line.has("taken"), answer_at(line, "works")}
     };
@@ -230,24 +232,46 @@ struct DeploymentScenario : Observer {
 
 struct RestartScenario : Observer {
     std::optional<RestartJudge> judge;
-    std::optional<LastInstanceJudge> guard;
+    /// Shared, so that it stays where the gate has seen it.
+    std::shared_ptr<RestartedJob> gated_job;
+    std::shared_ptr<RestartGate> gate;
 
     std::string judge_last_instance(const CheckProblems& checks) {
         const ScenarioLine line = line_of("leaving");
-        RestartedJob job{"nomad-lite", "shop", 1};
-        job.groups["web"] = {2, false, {.has_checks = !line.has("unchecked")}};
-        if (!guard) {
-            const std::vector<std::string> crashed = line.list("crashed");
-            guard.emplace(
-                job, "web", std::set{line.name}, std::set(crashed.begin(), crashed.end())
-            );
+        const auto state_of = [&](const Allocation& alloc) {
+            return state_of_instance(gated_job->groups["web"], alloc, checks, time_at(0) + elapsed);
+        };
+        if (!gate) {
+            gated_job = std::make_shared<RestartedJob>(RestartedJob{"nomad-lite", "shop", 1});
+            gated_job->groups["web"] = {
+                .count = 3,
+                .health = {.has_checks = !line.has("unchecked")},
+                .may_have_standby = line.has("standby")
+            };
+            gate = std::make_shared<RestartGate>(*gated_job);
+            Allocations restarted;
+            for (const Allocation& alloc : allocs) {
+                gate->add(
+                    alloc, state_of(alloc), awaits_proof_of_restart(*gated_job, allocs, alloc)
+                );
+                if (std::ranges::count(line.list("restarted"), alloc.id) > 0) {
+                    restarted.push_back(alloc);
+                }
+            }
+            gate->note_restart(restarted, {});
         }
-        Map<InstanceState> states;
-        for (const Allocation& alloc : allocs) {
-            states[alloc.id] =
-                state_of_instance(job.groups["web"], alloc, checks, time_at(0) + elapsed);
+        return show(gate->judge({line.name}, allocs, state_of, elapsed).outcome);
+    }
+
+    std::string judge_versions() {
+        Allocations before = allocs;
+        std::erase_if(before, [](const Allocation& alloc) { return alloc.is_wanted; });
+        for (Allocation& alloc : before) {
+            alloc.is_wanted = true;
         }
-        return show(guard->judge(allocs, states, elapsed));
+        const RestartedJob job{"nomad-lite", "shop", number_at(line_of("versions"), "current")};
+        const std::string change = describe_changed_version(job, before, allocs);
+        return show(change.empty() ? succeeded() : failed(change));
     }
 
     std::string run() {
@@ -260,6 +284,15 @@ struct RestartScenario : Observer {
         if (lines.contains("unanswered")) {
             const Allocation& now = allocs.at(0);
             return show(judge_unanswered_restart(before, now, checks.at(now.id), elapsed));
+        }
+        if (lines.contains("versions")) {
+            return judge_versions();
+        }
+        if (lines.contains("replacement")) {
+            const ScenarioLine line = line_of("replacement");
+            return show(judge_replacement(
+                allocs.at(0), line.has("successor"), line.has("scheduling"), minutes(5) - elapsed
+            ));
         }
         if (lines.contains("leaving")) {
             return judge_last_instance(checks);

@@ -21,10 +21,6 @@ bool has_died(const Allocation& alloc) {
     return alloc.status == Allocation::Status::Failed || alloc.status == Allocation::Status::Lost;
 }
 
-bool is_paused(const Allocation& alloc) {
-    return std::ranges::any_of(alloc.tasks, &Task::is_paused);
-}
-
 /// Returns why the instance does not serve, or "".
 std::string serving_problem(const Allocation& alloc, const CheckProblems& checks) {
     if (!alloc.runs()) {
@@ -33,6 +29,46 @@ std::string serving_problem(const Allocation& alloc, const CheckProblems& checks
     const auto found = checks.find(alloc.id);
     return found == checks.end() ? "its checks have not been read" : found->second;
 }
+
+/// Nodes judge the health of a service's allocation once. For others, only a long run tells.
+bool has_ever_served(const Allocation& alloc) {
+    constexpr Duration kLongRun = minutes(1);
+    const auto has_run_long = [&](const Task& task) {
+        return std::ranges::any_of(crashes_of(task), [&](const Crash& crash) {
+            return !crash.started_at.is_zero() && crash.time - crash.started_at >= kLongRun;
+        });
+    };
+    return alloc.is_healthy.value_or(
+        alloc.status == Allocation::Status::Complete ||
+        std::ranges::any_of(alloc.tasks, has_run_long)
+    );
+}
+
+/// Returns the last allocation of each instance that is not a canary.
+Map<const Allocation*> latest_of_instances(const RestartedJob& job, const Allocations& allocs) {
+    Map<const Allocation*> out;
+    for (const Allocation& alloc : allocs) {
+        if (alloc.is_canary || !alloc.is_wanted || alloc.has_successor) {
+            continue;
+        }
+        const Allocation*& latest = out[instance_of(job, alloc)];
+        latest = latest == nullptr || alloc.create_index > latest->create_index ? &alloc : latest;
+    }
+    return out;
+}
+
+/// Returns the kinds of the task's events since `before`.
+std::vector<Event::Kind> events_since(const Allocation& before, const Task& task) {
+    std::vector<Event::Kind> out;
+    for (const Event& event : task.events) {
+        if (event.time > last_event_time(before, task.name)) {
+            out.push_back(event.kind);
+        }
+    }
+    return out;
+}
+
+}  // namespace
 
 bool is_dead_instance(const RestartedJob& job, const Allocations& allocs, const Allocation& dead) {
     if (!has_died(dead) || dead.has_successor || dead.is_canary ||
@@ -66,26 +102,6 @@ bool is_dead_instance(const RestartedJob& job, const Allocations& allocs, const 
     return present < group.count;
 }
 
-bool has_crashed_since(const Allocation& before, const Allocation& now) {
-    return std::ranges::any_of(now.tasks, [&](const Task& task) {
-        const std::vector<Crash> crashes = crashes_of(task);
-        return !crashes.empty() && crashes.back().time > last_event_time(before, task.name);
-    });
-}
-
-/// Returns the kinds of the task's events since `before`.
-std::vector<Event::Kind> events_since(const Allocation& before, const Task& task) {
-    std::vector<Event::Kind> out;
-    for (const Event& event : task.events) {
-        if (event.time > last_event_time(before, task.name)) {
-            out.push_back(event.kind);
-        }
-    }
-    return out;
-}
-
-}  // namespace
-
 Outcome judge_dead_instances(const RestartedJob& job, const Allocations& allocs) {
     std::set<std::string> groups;
     for (const Allocation& alloc : allocs) {
@@ -108,6 +124,9 @@ Outcome judge_dead_instances(const RestartedJob& job, const Allocations& allocs)
 InstanceState state_of_instance(
     const RestartedGroup& group, const Allocation& alloc, const CheckProblems& checks, WallTime now
 ) {
+    if (alloc.status == Allocation::Status::Unknown) {
+        return InstanceState::Unreachable;
+    }
     bool has_crashed = has_died(alloc);
     bool has_recovered = true;
     for (const Task& task : alloc.tasks) {
@@ -130,78 +149,95 @@ std::string instance_of(const RestartedJob& job, const Allocation& alloc) {
     return job.runs_on_every_node ? alloc.group + "/" + alloc.node : alloc.name;
 }
 
-LastInstanceJudge::LastInstanceJudge(
-    RestartedJob job,
-    std::string group,
-    std::set<std::string> leaving,
-    std::set<std::string> crashed
-)
-    : job_(std::move(job)),
-      group_(std::move(group)),
-      leaving_(std::move(leaving)),
-      crashed_(std::move(crashed)) {
-    NL_ASSERT(job_.groups.contains(group_) && !leaving_.empty());
+bool awaits_proof_of_restart(
+    const RestartedJob& job, const Allocations& allocs, const Allocation& alloc
+) {
+    if (alloc.has_unproven_restart || has_ever_served(alloc)) {
+        return alloc.has_unproven_restart;
+    }
+    const std::string instance = instance_of(job, alloc);
+    const Allocation* deciding = nullptr;
+    for (const Allocation& earlier : allocs) {
+        const bool is_later = deciding == nullptr || earlier.create_index > deciding->create_index;
+        if (earlier.create_index < alloc.create_index && is_later &&
+            instance_of(job, earlier) == instance &&
+            (earlier.has_unproven_restart || has_ever_served(earlier))) {
+            deciding = &earlier;
+        }
+    }
+    return deciding != nullptr && deciding->has_unproven_restart;
 }
 
-Outcome LastInstanceJudge::judge(
-    const Allocations& allocs, const Map<InstanceState>& states, Duration elapsed
+Outcome judge_replacement(
+    const Allocation& latest, bool is_successor, bool is_scheduling, Duration patience
 ) {
-    const HealthRule& health = job_.groups.at(group_).health;
-    const Allocation* last = nullptr;
-    bool has_crashed = false;
-    bool may_recover = false;
-    bool are_all_dead = true;
-    for (const Allocation& alloc : allocs) {
-        const bool is_dead = alloc.group == group_ && is_dead_instance(job_, allocs, alloc);
-        if (alloc.group != group_ || (!alloc.is_live() && !is_dead)) {
-            continue;
-        }
-        const InstanceState state = states.at(alloc.id);
-        if (leaving_.contains(alloc.id)) {
-            last = state == InstanceState::Serving ? &alloc : last;
-            continue;
-        }
-        if (state == InstanceState::Crashed) {
-            crashed_.insert(instance_of(job_, alloc));
-        }
-        const bool is_on_trial = crashed_.contains(instance_of(job_, alloc));
-        // Without checks, only time shows that it works again.
-        const bool is_proven =
-            !is_on_trial || health.has_checks || elapsed >= health.min_healthy_time;
-        if (state == InstanceState::Serving && is_proven) {
-            return succeeded();
-        }
-        if (is_on_trial) {
-            const Allocation& first = first_seen_.try_emplace(alloc.id, alloc).first->second;
-            has_crashed = true;
-            may_recover |= !is_dead && !has_crashed_since(first, alloc);
-            are_all_dead &= is_dead;
-        }
-    }
-    if (last == nullptr || !has_crashed) {
+    if (is_successor && latest.status == Allocation::Status::Running) {
         return succeeded();
     }
-    if (may_recover && elapsed < health.deadline) {
+    const bool has_ended = has_died(latest) || latest.status == Allocation::Status::Complete;
+    const auto failure = is_successor ? first_failure(latest) : std::nullopt;
+    const std::string why = failure ? failure->text() : "";
+    const bool has_crashed = has_failed_after_start(latest);
+    if (failure && (has_crashed || patience <= Duration{} || (has_ended && !is_scheduling))) {
+        return failed(fmt::format("its replacement \"{}\" has failed: {}", latest.short_id(), why));
+    }
+    if (failure) {
         return waiting(fmt::format(
-            "Waiting up to {} for a crashed instance of group \"{}\" to serve, before the last one "
-            "that serves is stopped",
-            to_string(health.deadline),
-            group_
+            "Waiting for another start after allocation \"{}\" has failed: {}",
+            latest.short_id(),
+            why
         ));
     }
-    return failed(fmt::format(
-        "Allocation \"{0}\" was not restarted, because it is the last of group \"{1}\" that "
-        "serves, "
-        "and the instances that had crashed do not. {2}: {3} job {4} {5}\nTo restart it anyway: "
-        "{3} "
-        "alloc restart {0}",
-        last->short_id(),
-        group_,
-        are_all_dead ? "To replace them" : "To see why",
-        job_.program,
-        are_all_dead ? "eval -force-reschedule" : "status",
-        job_.id
-    ));
+    if (has_ended && !is_scheduling) {
+        // A batch job's replacement may have done its work before it was seen running.
+        return is_successor && !has_died(latest)
+                   ? succeeded()
+                   : failed("it has stopped, and nothing is going to replace it");
+    }
+    return waiting();
+}
+
+std::string describe_changed_version(
+    const RestartedJob& job, const Allocations& before, const Allocations& after
+) {
+    const Map<const Allocation*> earlier = latest_of_instances(job, before);
+    const Allocation* from = nullptr;
+    const Allocation* to = nullptr;
+    for (const auto& [instance, alloc] : latest_of_instances(job, after)) {
+        const auto old = earlier.find(instance);
+        const bool has_changed = old != earlier.end() && old->second->id != alloc->id &&
+                                 old->second->version != alloc->version;
+        // A step back is what the user must not miss.
+        if (has_changed && (to == nullptr || alloc->version < old->second->version)) {
+            from = old->second;
+            to = alloc;
+        }
+    }
+    if (to == nullptr) {
+        return "";
+    }
+    const std::string change = fmt::format(
+        "The replacements in group \"{}\" run version {}, and not version {} as before",
+        to->group,
+        to->version,
+        from->version
+    );
+    if (to->version > from->version) {
+        return change + ".";
+    }
+    return fmt::format(
+        "{0}, because that version is not approved. To try version {1} again{2}",
+        change,
+        from->version,
+        from->version == job.version
+            ? fmt::format(
+                  ", submit the job with any change, or stop and start it: {0} job stop {1} && {0} "
+                  "job start {1}",
+                  job.program,
+                  job.id
+              )
+            : fmt::format(": {} job revert {} {}", job.program, job.id, from->version)
+    );
 }
 
 bool RestartJudge::awaits_checks(const std::string& group) const {
@@ -211,7 +247,7 @@ bool RestartJudge::awaits_checks(const std::string& group) const {
 }
 
 bool RestartJudge::needs_checks(const Allocation& alloc) const {
-    return awaits_checks(alloc.group) && alloc.runs() && !is_paused(alloc);
+    return awaits_checks(alloc.group) && alloc.runs() && !alloc.is_paused();
 }
 
 Outcome RestartJudge::judge(
@@ -242,7 +278,7 @@ Outcome RestartJudge::judge_group(
     std::string problem;
     bool have_all_crashed = true;
     for (const Allocation& alloc : allocs) {
-        if (alloc.group != group || !alloc.is_live() || is_paused(alloc)) {
+        if (alloc.group != group || !alloc.is_live() || alloc.is_paused()) {
             continue;
         }
         const Allocation& first = first_seen_.try_emplace(alloc.id, alloc).first->second;

@@ -44,8 +44,11 @@ using CheckProblems = StringMap;
 /// Fails if a wanted instance has failed, and nothing runs in its place.
 Outcome judge_dead_instances(const RestartedJob& job, const Allocations& allocs);
 
+/// Returns true for a failed allocation whose instance the job wants, and nothing replaces.
+bool is_dead_instance(const RestartedJob& job, const Allocations& allocs, const Allocation& dead);
+
 /// In the order in which a restart takes them.
-enum class InstanceState : unsigned char { Crashed, Unhealthy, Serving };
+enum class InstanceState : unsigned char { Crashed, Unhealthy, Serving, Unreachable };
 
 /// An instance has crashed if it does not serve, and has died or has lately exited by itself. One
 /// that only fails its checks may do so on purpose, as a standby does.
@@ -56,29 +59,24 @@ InstanceState state_of_instance(
 /// Names the instance that an allocation and its replacements have in common.
 std::string instance_of(const RestartedJob& job, const Allocation& alloc);
 
-/// Decides whether a restart may stop the last instances of a group that serve. What has crashed
-/// the others would crash them too, so one of those must serve first.
-class LastInstanceJudge {
-public:
-    /// `leaving` has the IDs of the group's allocations that are next, and `crashed` the instances
-    /// that had crashed when the restart began.
-    LastInstanceJudge(
-        RestartedJob job,
-        std::string group,
-        std::set<std::string> leaving,
-        std::set<std::string> crashed
-    );
+/// Returns true if the instance of `alloc` worked until a user had it restarted or replaced, and
+/// has not worked since, also in the allocations that have replaced it.
+bool awaits_proof_of_restart(
+    const RestartedJob& job, const Allocations& allocs, const Allocation& alloc
+);
 
-    /// `states` has the group's allocations, by ID. `elapsed` is the time since the first call.
-    Outcome judge(const Allocations& allocs, const Map<InstanceState>& states, Duration elapsed);
+/// Judges `latest`, which is the allocation that `job restart -reschedule` has stopped or the last
+/// of its replacements. `is_successor` tells which, and `is_scheduling` whether the job has an
+/// unfinished evaluation. `patience` is the time that is left for a start that has failed.
+Outcome judge_replacement(
+    const Allocation& latest, bool is_successor, bool is_scheduling, Duration patience
+);
 
-private:
-    RestartedJob job_;
-    std::string group_;
-    std::set<std::string> leaving_;
-    std::set<std::string> crashed_;
-    Map<Allocation> first_seen_;
-};
+/// Compares the job's allocations from before and after a restart. Returns a sentence if an
+/// instance now runs another version, or else "".
+std::string describe_changed_version(
+    const RestartedJob& job, const Allocations& before, const Allocations& after
+);
 
 /// Gives the final result, after the last batch. Each group needs one instance that passes its
 /// checks.

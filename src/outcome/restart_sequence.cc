@@ -1,131 +1,171 @@
 #include "outcome/restart_sequence.h"
 
 #include "base/failure.h"
+#include "outcome/restart_gate.h"
 #include "outcome/task_failures.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <span>
+#include <deque>
+#include <iterator>
+#include <tuple>
 
 namespace nl::outcome {
 namespace {
 
-/// How long the first restarted tasks of a group must keep running before the others stop.
-constexpr Duration kFirstRestartWatchedFor = seconds(3);
+/// How long restarted tasks must keep running before others stop.
+constexpr Duration kRestartWatchedFor = seconds(3);
+
+/// An allocation that is to be restarted.
+struct RestartTurn {
+    Allocation alloc;
+    /// When the command began.
+    InstanceState state{InstanceState::Serving};
+    bool is_unproven{};
+    /// It was the last of its group to serve, and has let the others go first.
+    bool has_given_way{};
+
+    bool is_broken() const { return state < InstanceState::Serving; }
+    /// Broken instances cost no capacity, and show whether a restart helps. Those that an earlier
+    /// restart has broken show it best.
+    auto rank() const {
+        return std::tuple(state == InstanceState::Unreachable, !is_broken(), !is_unproven, state);
+    }
+    bool may_share_batch(const RestartTurn& other) const {
+        return is_broken() ? other.is_broken() : state == other.state;
+    }
+};
+using RestartBatch = std::vector<RestartTurn>;
 
 class RestartSequence {
 public:
     RestartSequence(const RestartedJob& job, const RestartOptions& options, RestartActions& actions)
-        : job_(job), options_(options), actions_(actions) {}
+        : job_(job), options_(options), actions_(actions), gate_(job) {}
 
     RestartReport run(const Allocations& allocs, const std::vector<std::string>& chosen) {
-        Allocations queue;
-        for (const std::string& id : chosen) {
-            queue.push_back(*std::ranges::find(allocs, id, &Allocation::id));
-        }
-        // A batch of all instances is an intended outage, for example to clear a stale lock.
-        const bool is_one_batch =
-            options_.is_percentage ? options_.batch_size >= 100
-                                   : options_.batch_size >= std::max<std::size_t>(chosen.size(), 2);
-        if (!is_one_batch) {
-            put_unhealthy_first(queue, allocs);
-        }
-        const std::size_t size = restart_batch_size(options_, chosen.size());
-        RestartReport out;
-        std::span<const Allocation> rest(queue);
-        for (std::size_t number = 1; !rest.empty(); ++number) {
+        plan(allocs, chosen);
+        for (std::size_t number = 1; !queue_.empty();) {
             if (auto problem = actions_.find_active_deployment()) {
-                out.problems.push_back(std::move(*problem));
+                report_.problems.push_back(std::move(*problem));
                 break;
             }
-            const auto batch = next_batch(rest, size);
-            rest = rest.subspan(batch.size());
-            if (const auto allowed = protect_last_instances(batch, rest); !allowed) {
-                out.problems.push_back({allowed.error().message});
+            RestartBatch batch = take_batch();
+            if (const auto allowed = pass_gate(batch); !allowed) {
+                report_.problems.push_back({allowed.error().message});
                 break;
             }
-            auto here = actions_.restart({batch.begin(), batch.end()}, number).problems;
-            if (here.empty()) {
-                here = early_crashes(batch, rest);
-            }
-            out.problems.insert(out.problems.end(), here.begin(), here.end());
-            if (rest.empty()) {
-                break;
-            }
-            const AfterBatch next = actions_.after_batch(here);
-            if (next == AfterBatch::Stop || next == AfterBatch::Cancel) {
-                out.is_canceled = next == AfterBatch::Cancel;
+            if (!batch.empty() && !restart(batch, number++)) {
                 break;
             }
         }
-        if (out.problems.empty() && !out.is_canceled) {
+        if (report_.problems.empty() && !report_.is_canceled) {
             if (const auto result = await_result(); !result) {
-                out.problems.push_back({result.error().message});
+                report_.problems.push_back({result.error().message});
             }
         }
-        return out;
+        return std::move(report_);
     }
 
 private:
-    InstanceState state_of(const Allocation& alloc) const {
-        const auto found = states_.find(alloc.id);
-        return found == states_.end() ? InstanceState::Serving : found->second;
+    void plan(const Allocations& allocs, const std::vector<std::string>& chosen) {
+        Map<RestartTurn> turns;
+        std::set<std::string> nodes;
+        for (const std::string& id : chosen) {
+            turns[id];
+        }
+        std::size_t instances = 0;
+        for (const Allocation& alloc : allocs) {
+            const bool is_chosen = turns.contains(alloc.id);
+            instances += is_chosen || gate_.is_instance(allocs, alloc) ? 1U : 0U;
+            if (is_chosen) {
+                turns[alloc.id].alloc = alloc;
+                nodes.insert(alloc.node);
+            }
+        }
+        size_ = restart_batch_size(options_, chosen.size());
+        // A batch of all instances is an intended outage, for example to clear a stale lock.
+        const bool is_one_batch = options_.is_percentage
+                                      ? options_.batch_size >= 100
+                                      : size_ >= std::max<std::size_t>(instances, 2);
+        takes_turns_ = !is_one_batch && instances > 1;
+        for (const Allocation& alloc : takes_turns_ ? allocs : Allocations()) {
+            if (nodes.size() > 1 && alloc.is_live() && turns.contains(alloc.id) &&
+                !is_node_reachable_.contains(alloc.node)) {
+                is_node_reachable_[alloc.node] = actions_.is_reachable(alloc);
+            }
+            RestartTurn turn{alloc};
+            if (gate_.is_instance(allocs, alloc)) {
+                turn.state = read_state(alloc);
+                turn.is_unproven = awaits_proof_of_restart(job_, allocs, alloc);
+                gate_.add(alloc, turn.state, turn.is_unproven);
+            } else if (is_unreachable(alloc)) {
+                turn.state = InstanceState::Unreachable;
+            }
+            if (turns.contains(alloc.id)) {
+                turns[alloc.id] = std::move(turn);
+            }
+        }
+        for (const std::string& id : chosen) {
+            NL_ASSERT(turns.at(id).alloc.id == id);
+            queue_.push_back(std::move(turns.at(id)));
+        }
+        std::ranges::stable_sort(queue_, {}, &RestartTurn::rank);
     }
 
-    bool has_serving(std::span<const Allocation> allocs, const std::string& group) const {
-        return std::ranges::any_of(allocs, [&](const Allocation& alloc) {
-            return alloc.group == group && state_of(alloc) == InstanceState::Serving;
+    bool is_unreachable(const Allocation& alloc) const {
+        const auto node = is_node_reachable_.find(alloc.node);
+        return alloc.status == Allocation::Status::Unknown ||
+               (alloc.is_live() && node != is_node_reachable_.end() && !node->second);
+    }
+
+    InstanceState read_state(const Allocation& alloc) {
+        if (is_unreachable(alloc)) {
+            return InstanceState::Unreachable;
+        }
+        const RestartedGroup& group = job_.groups.at(alloc.group);
+        CheckProblems checks;
+        if (group.health.has_checks && alloc.runs()) {
+            checks[alloc.id] = actions_.read_check_problem(alloc);
+        }
+        return state_of_instance(group, alloc, checks, actions_.now());
+    }
+
+    /// Returns a function that reads each allocation's state at most once.
+    RestartGate::ReadState state_reader() {
+        return [this, known = Map<InstanceState>()](const Allocation& alloc) mutable {
+            const auto [found, is_new] = known.try_emplace(alloc.id);
+            return found->second = is_new ? read_state(alloc) : found->second;
+        };
+    }
+
+    bool has_serving_turn(const std::string& group) const {
+        return std::ranges::any_of(queue_, [&](const RestartTurn& turn) {
+            return turn.alloc.group == group && turn.state == InstanceState::Serving;
         });
     }
 
-    Map<InstanceState> read_states(const Allocations& allocs, const std::set<std::string>& groups) {
-        Map<InstanceState> out;
-        for (const Allocation& alloc : allocs) {
-            if (!groups.contains(alloc.group)) {
-                continue;
-            }
-            const RestartedGroup& group = job_.groups.at(alloc.group);
-            CheckProblems checks;
-            if (group.health.has_checks && alloc.runs()) {
-                checks[alloc.id] = actions_.read_check_problem(alloc);
-            }
-            out[alloc.id] = state_of_instance(group, alloc, checks, actions_.now());
+    RestartBatch take_batch() {
+        RestartBatch batch;
+        while (!queue_.empty() && batch.size() < size_ &&
+               (batch.empty() || batch.front().may_share_batch(queue_.front()))) {
+            batch.push_back(std::move(queue_.front()));
+            queue_.pop_front();
         }
-        return out;
-    }
-
-    /// Restarting those costs no capacity, and shows whether a restart helps.
-    void put_unhealthy_first(Allocations& queue, const Allocations& allocs) {
-        Map<int> sizes;
-        for (const Allocation& alloc : allocs) {
-            const auto group = job_.groups.find(alloc.group);
-            if (group != job_.groups.end() && !group->second.runs_to_completion &&
-                group->second.is_interrupted && alloc.is_wanted && !alloc.has_successor &&
-                ++sizes[alloc.group] > 1) {
-                replicated_.insert(alloc.group);
+        // A group's first batch of serving instances leaves one of them for the next.
+        for (std::size_t i = batch.size(); takes_turns_ && i-- > 1;) {
+            const RestartTurn& turn = batch[i];
+            const auto is_sibling = [&](const RestartTurn& other) {
+                return other.alloc.group == turn.alloc.group;
+            };
+            if (turn.state == InstanceState::Serving && gate_.protects(turn.alloc) &&
+                !begun_groups_.contains(turn.alloc.group) && !has_serving_turn(turn.alloc.group) &&
+                std::ranges::count_if(batch, is_sibling) > 1) {
+                queue_.push_front(std::move(batch[i]));
+                batch.erase(batch.begin() + static_cast<std::ptrdiff_t>(i));
             }
         }
-        states_ = read_states(allocs, replicated_);
-        for (const Allocation& alloc : allocs) {
-            if (replicated_.contains(alloc.group) && alloc.is_wanted && !alloc.has_successor &&
-                states_.at(alloc.id) == InstanceState::Crashed) {
-                crashed_.insert(instance_of(job_, alloc));
-            }
-        }
-        std::ranges::stable_sort(queue, {}, [this](const Allocation& alloc) {
-            return state_of(alloc);
-        });
-    }
-
-    /// Crashed instances get batches of their own, because the others may have to wait for them.
-    std::span<const Allocation> next_batch(std::span<const Allocation> rest, std::size_t size)
-        const {
-        const auto crashed =
-            static_cast<std::size_t>(std::ranges::count_if(rest, [this](const Allocation& alloc) {
-                return state_of(alloc) == InstanceState::Crashed;
-            }));
-        return rest.first(std::min(size, crashed > 0 ? crashed : rest.size()));
+        return batch;
     }
 
     Result<void> wait_for(const std::function<Result<Outcome>(Duration)>& judge) {
@@ -133,62 +173,139 @@ private:
         return result.has_failed() ? failure("{}", result.reason) : Result<void>();
     }
 
-    /// Returns once the batch can stop without taking down a group that has crashed instances.
-    Result<void> protect_last_instances(
-        std::span<const Allocation> batch, std::span<const Allocation> later
-    ) {
-        Map<std::set<std::string>> leaving;
-        for (const Allocation& alloc : batch) {
-            leaving[alloc.group].insert(alloc.id);
-        }
-        for (const auto& entry : leaving) {
-            const std::string& group = entry.first;
-            if (!replicated_.contains(group) || has_serving(later, group)) {
-                continue;
+    /// Waits until the batch may stop, and takes the allocations out of it that have to stay. Fails
+    /// if no serving instance may stop any more.
+    Result<void> pass_gate(RestartBatch& batch) {
+        const auto is_protected = [this](const RestartTurn& turn) {
+            return turn.state != InstanceState::Unreachable && gate_.protects(turn.alloc);
+        };
+        while (takes_turns_ && std::ranges::any_of(batch, is_protected)) {
+            std::set<std::string> leaving;
+            for (const RestartTurn& turn : batch) {
+                leaving.insert(turn.alloc.id);
             }
-            LastInstanceJudge judge(job_, group, entry.second, crashed_);
-            NL_TRY_VOID(wait_for([&](Duration elapsed) -> Result<Outcome> {
-                NL_TRY_OR(
-                    const Allocations seen,
-                    actions_.read_allocations(),
-                    "Error checking the restarted instances"
-                );
-                return judge.judge(seen, read_states(seen, {group}), elapsed);
-            }));
+            std::string group;
+            NL_TRY(
+                const Outcome result, actions_.wait_for([&](Duration elapsed) -> Result<Outcome> {
+                    NL_TRY_OR(
+                        const Allocations seen,
+                        actions_.read_allocations(),
+                        "Error checking the restarted instances"
+                    );
+                    GateOutcome judged = gate_.judge(leaving, seen, state_reader(), elapsed);
+                    group = std::move(judged.group);
+                    return std::move(judged.outcome);
+                })
+            );
+            if (!result.has_failed()) {
+                break;
+            }
+            if (group.empty()) {
+                return failure("{}", result.reason);
+            }
+            hold_back(batch, group, result.reason);
         }
         return {};
     }
 
-    /// Watches the first batch of each group of a service. What crashes those tasks, such as a
-    /// wrong configuration file, would also crash the rest.
-    std::vector<RestartProblem> early_crashes(
-        std::span<const Allocation> batch, std::span<const Allocation> later
-    ) {
-        Allocations watched;
-        for (const Allocation& alloc : batch) {
-            // An instance that was crashing anyway says nothing about the restart of the others.
-            if (state_of(alloc) == InstanceState::Crashed && has_serving(later, alloc.group)) {
-                continue;
+    /// Takes one of the group's allocations out of the batch. It gets one more turn if a restart of
+    /// the group's remaining allocations may yet produce another instance that serves.
+    void hold_back(RestartBatch& batch, const std::string& group, const std::string& reason) {
+        const auto is_of_group = [&](const RestartTurn& turn) { return turn.alloc.group == group; };
+        const auto last = std::ranges::find_if(batch.rbegin(), batch.rend(), is_of_group);
+        NL_ASSERT(last != batch.rend());
+        RestartTurn held = std::move(*last);
+        batch.erase(std::next(last).base());
+        const bool may_get_company =
+            std::ranges::any_of(batch, is_of_group) || std::ranges::any_of(queue_, is_of_group);
+        if (may_get_company && !std::exchange(held.has_given_way, true)) {
+            queue_.push_back(std::move(held));
+        } else {
+            report_.problems.push_back({reason, false, held.alloc.id});
+        }
+    }
+
+    /// Returns false if the restart ends with this batch.
+    bool restart(const RestartBatch& batch, std::size_t number) {
+        Allocations allocs;
+        std::set<std::string> serving;
+        for (const RestartTurn& turn : batch) {
+            allocs.push_back(turn.alloc);
+            if (turn.state == InstanceState::Serving) {
+                serving.insert(turn.alloc.id);
+                begun_groups_.insert(turn.alloc.group);
             }
-            if (job_.is_service && !options_.reschedules &&
-                watched_groups_.insert(alloc.group).second) {
-                watched.push_back(alloc);
+        }
+        const BatchResult result = actions_.restart(allocs, serving, number);
+        gate_.note_restart(allocs, serving);
+        std::vector<RestartProblem> problems = result.problems.empty()
+                                                   ? watch_for_crashes(batch, result.replacements)
+                                                   : result.problems;
+        std::ranges::copy(problems, std::back_inserter(report_.problems));
+        if (queue_.empty()) {
+            return false;
+        }
+        // What becomes of an instance that did not serve says nothing about the others.
+        std::erase_if(problems, [&](const RestartProblem& problem) {
+            return !problem.is_lasting && !serving.contains(problem.allocation);
+        });
+        const AfterBatch next = actions_.after_batch(problems);
+        for (const Allocation& alloc :
+             next == AfterBatch::ContinueAnyway ? allocs : Allocations()) {
+            gate_.accept_failure(alloc);
+        }
+        report_.is_canceled = next == AfterBatch::Cancel;
+        return next == AfterBatch::Continue || next == AfterBatch::ContinueAnyway;
+    }
+
+    /// What crashes a group's first restarted tasks, such as a wrong file, would also crash the
+    /// rest. In a group without checks, nothing else tells whether a later batch works.
+    bool is_watched(const RestartTurn& turn) const {
+        const std::string& group = turn.alloc.group;
+        const bool is_first = !watched_groups_.contains(group);
+        if (!job_.is_service) {
+            return false;
+        }
+        if (turn.is_broken() && !turn.is_unproven) {
+            return is_first && !has_serving_turn(group);
+        }
+        return is_first || (gate_.protects(turn.alloc) &&
+                            !job_.groups.at(group).health.has_checks && has_serving_turn(group));
+    }
+
+    std::vector<RestartProblem> watch_for_crashes(
+        const RestartBatch& batch, const StringMap& replacements
+    ) {
+        std::vector<const RestartTurn*> watched;
+        for (const RestartTurn& turn : batch) {
+            if (is_watched(turn)) {
+                watched.push_back(&turn);
             }
         }
         if (!watched.empty()) {
-            actions_.sleep(kFirstRestartWatchedFor);
+            actions_.sleep(kRestartWatchedFor);
         }
         std::vector<RestartProblem> out;
-        for (const Allocation& alloc : watched) {
-            const auto now = actions_.read_allocation(alloc.id);
-            const std::string why = now ? crash_since_restart(alloc, *now) : now.error().message;
+        for (const RestartTurn* turn : watched) {
+            const Allocation& before = turn->alloc;
+            watched_groups_.insert(before.group);
+            const bool is_replaced = replacements.contains(before.id);
+            const auto now =
+                actions_.read_allocation(is_replaced ? replacements.at(before.id) : before.id);
+            std::string why = now ? crash_since_restart(before, *now) : now.error().message;
+            if (const auto crash =
+                    now && is_replaced && !now->runs() ? first_failure(*now) : std::nullopt) {
+                why = fmt::format(
+                    "its replacement \"{}\" has failed: {}", job_.display_id(*now), crash->text()
+                );
+            }
             if (!why.empty()) {
                 out.push_back(
                     {fmt::format(
-                         "Error restarting allocation \"{}\": {}", job_.display_id(alloc), why
+                         "Error restarting allocation \"{}\": {}", job_.display_id(before), why
                      ),
-                     true,
-                     alloc.id}
+                     !turn->is_broken(),
+                     before.id}
                 );
             }
         }
@@ -196,6 +313,17 @@ private:
     }
 
     Result<void> await_result() {
+        // In place, the node has waited for the last batch's checks.
+        if (options_.reschedules && takes_turns_) {
+            NL_TRY_VOID(wait_for([&](Duration elapsed) -> Result<Outcome> {
+                NL_TRY_OR(
+                    const Allocations seen,
+                    actions_.read_allocations(),
+                    "Error checking the restarted job"
+                );
+                return gate_.judge_restarted(seen, state_reader(), elapsed);
+            }));
+        }
         RestartJudge judge(job_);
         return wait_for([&](Duration elapsed) -> Result<Outcome> {
             NL_TRY_OR(
@@ -220,12 +348,16 @@ private:
     const RestartedJob& job_;
     RestartOptions options_;
     RestartActions& actions_;
+    RestartGate gate_;
+    std::size_t size_{};
+    /// False for a sole instance, and for one batch of all instances.
+    bool takes_turns_{};
+    std::deque<RestartTurn> queue_;
+    Map<bool> is_node_reachable_;
+    /// The groups of which a serving instance has been restarted, and those that were watched.
+    std::set<std::string> begun_groups_;
     std::set<std::string> watched_groups_;
-    /// The selected groups with several instances, and their allocations' states at the start.
-    std::set<std::string> replicated_;
-    Map<InstanceState> states_;
-    /// The instances of those groups that had crashed then.
-    std::set<std::string> crashed_;
+    RestartReport report_;
 };
 
 }  // namespace

@@ -59,8 +59,11 @@ public:
     virtual std::optional<RestartProblem> find_active_deployment() = 0;
 
     /// Returns when the node has the result of each restart, or each replacement runs or has
-    /// failed. `number` counts the batches from 1.
-    virtual BatchResult restart(const Allocations& batch, std::size_t number) = 0;
+    /// failed. `serving_ids` are those whose failure would be a loss. `number` counts the batches
+    /// from 1.
+    virtual BatchResult restart(
+        const Allocations& batch, const std::set<std::string>& serving_ids, std::size_t number
+    ) = 0;
     /// Applies -on-error and -batch-wait. It is not called after the last batch.
     virtual AfterBatch after_batch(const std::vector<RestartProblem>& problems) = 0;
     virtual void sleep(Duration time) = 0;

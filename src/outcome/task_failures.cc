@@ -61,6 +61,18 @@ WallTime last_event_time(const Allocation& alloc, const std::string& task) {
                : std::ranges::max_element(found->events, {}, &Event::time)->time;
 }
 
+bool has_failed_after_start(const Allocation& alloc) {
+    const auto has_started = [](const Task& task) { return !task.started_at.is_zero(); };
+    return std::ranges::all_of(alloc.tasks, has_started) && first_failure(alloc).has_value();
+}
+
+bool has_crashed_since(const Allocation& before, const Allocation& now) {
+    return std::ranges::any_of(now.tasks, [&](const Task& task) {
+        const std::vector<Crash> crashes = crashes_of(task);
+        return !crashes.empty() && crashes.back().time > last_event_time(before, task.name);
+    });
+}
+
 std::string crash_since_restart(const Allocation& before, const Allocation& now) {
     for (const Task& task : now.tasks) {
         const WallTime known_until = last_event_time(before, task.name);

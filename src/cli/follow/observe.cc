@@ -2,6 +2,7 @@
 
 #include "cli/follow/failure.h"
 #include "model/allocation/event_cause.h"
+#include "model/allocation/unproven_restart.h"
 
 #include <algorithm>
 #include <array>
@@ -148,6 +149,9 @@ outcome::Allocation observe_allocation(Doc alloc) {
     };
     for (const auto& [name, task] : alloc["TaskStates"].map()) {
         out.tasks.push_back(observe_task(name, task));
+        out.has_unproven_restart |= std::ranges::any_of(Doc(task)["Events"].list(), [](Doc event) {
+            return !event["Details"][model::kUnprovenRestartDetail].is_null();
+        });
     }
     return out;
 }

@@ -24,6 +24,8 @@ constexpr Duration kPoll = seconds(1);
 // "Still waiting" is said this often; after the longest wait the batch has failed.
 constexpr Duration kStillWaitingEvery = minutes(1);
 constexpr Duration kRestartTimeout = hours(24);
+/// The scheduler reacts to the end of an allocation within this time.
+constexpr Duration kReplacementScheduledWithin = seconds(3);
 constexpr int kMostQuestions = 100;
 /// Each restart in progress takes a thread and a connection, and agents limit those of one client.
 constexpr std::size_t kConcurrentRestartsMax = 64;
@@ -55,6 +57,14 @@ struct InPlace {
     Result<std::set<std::string>> checks;
     /// The error of that request, unless all have succeeded.
     std::future<Result<void>> sent;
+};
+
+/// The replacement of one allocation.
+struct Replacing {
+    /// The instance served, so another start after a failed one is worth waiting for.
+    bool is_serving{};
+    /// The ID of the allocation, or of the last one that has taken its place.
+    std::string latest{};
 };
 
 /// Errors: wrong usage.
@@ -138,6 +148,21 @@ Result<outcome::RestartedJob> select_groups(
     return out;
 }
 
+/// Prints the command's last line, on the stream that has its result.
+void name_changed_version(
+    const Context& context, Api& api, const outcome::RestartedJob& job, const outcome::Allocations& before, int code
+) {
+    const auto after = api.get({"job", job.id, "allocations"});
+    const std::string text =
+        after ? outcome::describe_changed_version(job, before, observe_allocations(*after))
+              : "Cannot tell which version the replacements run: " + after.error().message;
+    if (!text.empty() && code == 0) {
+        context.line("{}", text);
+    } else if (!text.empty()) {
+        context.ui().warn(text);
+    }
+}
+
 class Restart final : private outcome::RestartActions {
 public:
     Restart(Context& context, Api& api, FoundJob job, Plan plan)
@@ -196,9 +221,12 @@ public:
         head(fmt::format(
             "Restarting {}", plural(static_cast<std::int64_t>(chosen.size()), "allocation")
         ));
-        return report(
-            outcome::run_restart(selected_, plan_.options, observe_allocations(all), chosen, *this)
-        );
+        const outcome::Allocations before = observe_allocations(all);
+        const int code = report(outcome::run_restart(selected_, plan_.options, before, chosen, *this));
+        if (plan_.options.reschedules) {
+            name_changed_version(context_, api_, selected_, before, code);
+        }
+        return code;
     }
 
 private:
@@ -396,16 +424,22 @@ private:
         return std::nullopt;
     }
 
-    outcome::BatchResult restart(const outcome::Allocations& batch, std::size_t number) override {
+    outcome::BatchResult restart(
+        const outcome::Allocations& batch, const std::set<std::string>& serving_ids, std::size_t number
+    ) override {
         if (outcome::restart_batch_size(plan_.options, chosen_.size()) > 1) {
             head(fmt::format("Restarting {} batch of {} allocations", ordinal(number), batch.size()));
         }
         std::vector<std::vector<Problem>> problems(batch.size());
         std::vector<InPlace> restarts(batch.size());
+        outcome::BatchResult out;
         for (std::size_t i = 0; i < batch.size(); ++i) {
             const Doc alloc(*chosen_.at(batch[i].id));
             if (context_.on("reschedule")) {
-                if (auto problem = replace(alloc)) {
+                Replacing replacing{.is_serving = serving_ids.contains(batch[i].id)};
+                auto problem = replace(alloc, replacing);
+                out.replacements[batch[i].id] = replacing.latest;
+                if (problem) {
                     problems[i].push_back(std::move(*problem));
                 }
                 continue;
@@ -427,7 +461,6 @@ private:
             restarts[i].requests = announce(alloc);
             send(restarts[i]);
         }
-        outcome::BatchResult out;
         for (std::size_t i = 0; i < batch.size(); ++i) {
             finish(restarts[i], problems[i]);
             for (Problem& problem : problems[i]) {
@@ -531,7 +564,7 @@ private:
     }
 
     /// Stops the allocation and waits until another one runs in its place.
-    std::optional<Problem> replace(Doc alloc) {
+    std::optional<Problem> replace(Doc alloc, Replacing& replacing) {
         say(fmt::format(
             "Rescheduling allocation \"{}\" for group \"{}\"",
             short_id(alloc["ID"]),
@@ -542,7 +575,7 @@ private:
             const auto forced = reschedule_now(api_, job_.id, {alloc["ID"].text()});
             if (forced) {
                 return await_replacement(
-                    alloc, static_cast<std::uint64_t>(Doc(*forced)["EvalCreateIndex"].integer())
+                    alloc, static_cast<std::uint64_t>(Doc(*forced)["EvalCreateIndex"].integer()), replacing
                 );
             }
             if (forced.error().code != ErrorCode::PermissionDenied) {
@@ -572,12 +605,16 @@ private:
                 return problem;
             }
         }
-        return await_replacement(alloc, index);
+        return await_replacement(alloc, index, replacing);
     }
 
-    std::optional<Problem> await_replacement(Doc alloc, std::uint64_t index) {
+    std::optional<Problem> await_replacement(Doc alloc, std::uint64_t index, Replacing& replacing) {
         const std::string old = alloc["ID"].text();
-        std::string current = old;
+        std::string& current = replacing.latest = old;
+        const Duration deadline =
+            observe_health_rule(job_group(job_of(alloc), alloc["TaskGroup"].text())).deadline;
+        Duration active_at;
+        std::string explained;
         const WaitOptions options{.subject = "this replacement", .timeout = kRestartTimeout, .interval = kPoll};
         Duration next_sign = kStillWaitingEvery;
         for (Wait wait(context_.env(), &api_, options); wait.next_round();) {
@@ -599,16 +636,41 @@ private:
                     short_id(a["NextAllocation"])
                 ));
                 current = next;
+                active_at = wait.elapsed();
                 wait.pace({});
                 continue;
             }
             const std::string status = a["ClientStatus"].text();
-            if (status == "running" && current != old) {
+            const bool runs = status == "running" && current != old;
+            const auto evals = runs ? Value() : api_.get({"job", job_.id, "evaluations"});
+            if (!evals) {
+                return Problem{fmt::format(
+                    "Failed to retrieve evaluations for job \"{}\": {}", job_.id, evals.error().message
+                )};
+            }
+            if (auto problem = placement_failure(*evals, alloc["TaskGroup"].text(), index)) {
+                return problem;
+            }
+            const bool is_active = status == "running" || status == "pending" ||
+                                   std::ranges::any_of(Doc(*evals).list(), [](Doc eval) {
+                                       return eval["Status"].text() == "pending" || eval["Status"].text() == "blocked";
+                                   });
+            active_at = is_active ? wait.elapsed() : active_at;
+            const outcome::Outcome result = outcome::judge_replacement(
+                observe_allocation(a),
+                current != old,
+                wait.elapsed() - active_at < kReplacementScheduledWithin,
+                replacing.is_serving ? deadline - wait.elapsed() : Duration{}
+            );
+            if (result.has_failed()) {
+                return Problem{result.reason, replacing.is_serving};
+            }
+            if (!result.is_waiting()) {
                 say(fmt::format("Allocation \"{}\" is \"{}\"", short_id(a["ID"]), status));
                 return std::nullopt;
             }
-            if (auto problem = placement_failure(alloc["TaskGroup"].text(), index)) {
-                return problem;
+            if (!result.reason.empty() && std::exchange(explained, result.reason) != result.reason) {
+                explain(result.reason);
             }
             if (wait.elapsed() >= next_sign) {
                 next_sign = wait.elapsed() + kStillWaitingEvery;
@@ -623,14 +685,8 @@ private:
     }
 
     /// A blocked evaluation made since `index` that could not place the group.
-    std::optional<Problem> placement_failure(const std::string& group, std::uint64_t index) {
-        const auto evals = api_.get({"job", job_.id, "evaluations"});
-        if (!evals) {
-            return Problem{fmt::format(
-                "Failed to retrieve evaluations for job \"{}\": {}", job_.id, evals.error().message
-            )};
-        }
-        for (const Value& item : Doc(*evals).list()) {
+    std::optional<Problem> placement_failure(Doc evals, const std::string& group, std::uint64_t index) {
+        for (const Value& item : evals.list()) {
             const Doc eval(item);
             const Doc failed = eval["FailedTGAllocs"][group];
             if (static_cast<std::uint64_t>(eval["CreateIndex"].integer()) < index ||
@@ -685,30 +741,40 @@ private:
     Map<const Value*> chosen_;
 };
 
-/// Has the servers replace the allocations (server/updates/restarts.h), and waits for the result.
-Result<int> restart_rolling(Context& context, Api& api, const std::string& job) {
-    for (const char* flag :
-         {"all-tasks", "batch-size", "batch-wait", "group", "task", "no-shutdown-delay", "reschedule"}) {
-        if (context.flags().given(flag)) {
-            return context.usage_error(fmt::format("The -rolling option cannot be used with -{}", flag));
-        }
-    }
+/// Has the servers replace the allocations (server/updates/restarts.h), and waits until they end it.
+Result<Value> await_rolling_restart(const Context& context, Api& api, const std::string& job) {
     NL_TRY_OR(Value restart, api.put({"job", job, "restart"}), "Error restarting job \"{}\"", job);
     context.line(
         "Replacing {}. The restart continues if you interrupt this command.",
         plural(Doc(restart)["Total"].integer(), "allocation")
     );
     Wait wait(context.env(), &api, {.subject = "the restart", .timeout = kRestartTimeout, .interval = kPoll});
+    std::set<std::string> shown;
     while (Doc(restart)["Status"].text() == "pending") {
+        if (const std::string now = Doc(restart)["StatusDescription"].text();
+            shown.insert(now).second && !now.ends_with("are being replaced")) {
+            context.ui().warn(now + ".");
+        }
         if (!wait.next_round()) {
             return failure("The restart of job \"{}\" has not finished yet", job);
         }
-        const std::string before = Doc(restart)["StatusDescription"].text();
         NL_TRY_OR(restart, wait.watch({"job", job, "restart"}), "Error following the restart");
-        if (const std::string now = Doc(restart)["StatusDescription"].text();
-            now != before && Doc(restart)["Status"].text() == "pending") {
-            context.ui().warn(now + ".");
-        }
+    }
+    return restart;
+}
+
+Result<int> report_rolling_restart(
+    const Context& context, Api& api, Doc restart, const outcome::RestartedJob& selected
+) {
+    const std::string& job = selected.id;
+    if (const std::string why = restart["StatusDescription"].text(); why.starts_with("it cannot go on")) {
+        return failure(
+            "The restart did not finish: {1}\nTo see why: {0} job status {2}\nTo replace failed "
+            "instances: {0} job eval -force-reschedule {2}",
+            context.program(),
+            why,
+            job
+        );
     }
     if (Doc(restart)["Status"].text() == "failed") {
         return failure(
@@ -723,8 +789,6 @@ Result<int> restart_rolling(Context& context, Api& api, const std::string& job) 
     if (Doc(restart)["Status"].text() != "complete") {
         return failure("The restart did not finish: {}", Doc(restart)["StatusDescription"].text());
     }
-    NL_TRY_OR(const Value current, api.get({"job", job}), "Error checking the restarted job");
-    NL_TRY(const auto selected, select_groups(context, api, current, {}));
     NL_TRY_OR(
         const Value allocs, api.get({"job", job, "allocations"}), "Error checking the restarted job"
     );
@@ -736,6 +800,24 @@ Result<int> restart_rolling(Context& context, Api& api, const std::string& job) 
     return 0;
 }
 
+Result<int> restart_rolling(Context& context, Api& api, const std::string& job) {
+    for (const char* flag :
+         {"all-tasks", "batch-size", "batch-wait", "group", "task", "no-shutdown-delay", "reschedule"}) {
+        if (context.flags().given(flag)) {
+            return context.usage_error(fmt::format("The -rolling option cannot be used with -{}", flag));
+        }
+    }
+    NL_TRY_OR(
+        const Value before, api.find_if_allowed({"job", job, "allocations"}), "Error restarting job \"{}\"", job
+    );
+    NL_TRY(const Value restart, await_rolling_restart(context, api, job));
+    NL_TRY_OR(const Value current, api.get({"job", job}), "Error checking the restarted job");
+    NL_TRY(const auto selected, select_groups(context, api, current, {}));
+    const int code = context.exit_code(report_rolling_restart(context, api, restart, selected));
+    name_changed_version(context, api, selected, observe_allocations(before), code);
+    return code;
+}
+
 Result<int> run_job_restart_restart(Context& context) {
     auto plan = read_plan(context);
     if (!plan) {
@@ -744,7 +826,14 @@ Result<int> run_job_restart_restart(Context& context) {
     NL_TRY(const auto api, context.api());
     NL_TRY(FoundJob job, find_job(context, *api, context.argument(0)));
     const Doc stub(job.stub);
-    const std::string type = stub["Type"].text();
+    // A token that may not list jobs has no stub.
+    NL_TRY_OR(
+        const Value whole,
+        stub.is_null() && context.on("reschedule") ? api->get({"job", job.id}) : job.stub,
+        "Error retrieving job \"{}\"",
+        job.id
+    );
+    const std::string type = Doc(whole)["Type"].text();
     if (context.on("reschedule") && type != "batch" && type != "service" && type != "system") {
         return failure("Jobs of type \"{}\" are not allowed to be rescheduled.", type);
     }
@@ -778,9 +867,10 @@ void add_job_restart_commands(Registry& registry) {
             "are stopped instead. Each batch waits until its tasks or their replacements run. "
             "Stops before the next\n"
             "batch if there is a deployment.\n\n"
-            "Unhealthy allocations go first. If some had crashed, the last one of their group that "
-            "serves is\n"
-            "restarted only once one of them serves again.\n\n"
+            "Unhealthy allocations go first, and unreachable ones last. No allocation that serves "
+            "is restarted while\n"
+            "another has not served since a restart, and a group's last one only once another "
+            "serves.\n\n"
             "With -rolling, the servers replace the allocations as the job's migrate block allows. "
             "In a group with\n"
             "canaries, each successor starts first, and the old allocation stays if it fails."

@@ -176,6 +176,9 @@ outcome::RestartedJob describe_restarted_job(
             out.groups[name].health.has_checks &=
                 out.groups[name].is_interrupted &&
                 group["Update"]["HealthCheck"].text_or("checks") == "checks";
+            out.groups[name].may_have_standby = out.groups[name].health.has_checks &&
+                                                type == "service" &&
+                                                group["Update"]["MaxParallel"].integer() == 0;
         }
     }
     return out;

@@ -1,0 +1,230 @@
+#include "outcome/restart_gate.h"
+
+#include "outcome/task_failures.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+
+namespace nl::outcome {
+
+bool RestartGate::protects(const Allocation& alloc) const {
+    const auto group = job_.groups.find(alloc.group);
+    return group != job_.groups.end() && !group->second.runs_to_completion &&
+           group->second.is_interrupted;
+}
+
+bool RestartGate::is_instance(const Allocations& allocs, const Allocation& alloc) const {
+    const bool may_run =
+        alloc.is_live() || (alloc.is_wanted && alloc.status == Allocation::Status::Unknown);
+    return protects(alloc) && !alloc.has_successor && !alloc.is_paused() &&
+           (may_run || is_dead_instance(job_, allocs, alloc));
+}
+
+void RestartGate::add(const Allocation& alloc, InstanceState state, bool is_unproven) {
+    const bool is_broken = state == InstanceState::Crashed || state == InstanceState::Unhealthy;
+    instances_[instance_of(job_, alloc)] = {
+        .first_id = alloc.id, .is_suspect = is_broken && is_unproven, .was_broken = is_broken
+    };
+}
+
+void RestartGate::note_restart(const Allocations& batch, const std::set<std::string>& serving_ids) {
+    before_restart_.clear();
+    first_seen_.clear();
+    for (const Allocation& alloc : batch) {
+        Instance& instance = instances_[instance_of(job_, alloc)];
+        instance.is_restarted = true;
+        instance.is_suspect = instance.is_suspect || serving_ids.contains(alloc.id);
+        before_restart_.emplace(instance_of(job_, alloc), alloc);
+    }
+}
+
+void RestartGate::accept_failure(const Allocation& alloc) {
+    Instance& instance = instances_[instance_of(job_, alloc)];
+    instance.is_suspect = false;
+    instance.was_broken = true;
+}
+
+RestartGate::Recovery RestartGate::recovery_of(
+    const Allocation& alloc, InstanceState state, Duration elapsed
+) {
+    const HealthRule& health = job_.groups.at(alloc.group).health;
+    Instance& instance = instances_[instance_of(job_, alloc)];
+    // Without checks, only time shows that it works again.
+    const bool is_proven =
+        !instance.was_broken || health.has_checks || elapsed >= health.min_healthy_time;
+    if (state == InstanceState::Serving && is_proven) {
+        instance.has_recovered = instance.is_restarted;
+        instance.is_suspect = instance.was_broken = false;
+        return Recovery::Serves;
+    }
+    instance.was_broken = true;
+    if (state == InstanceState::Unreachable) {
+        return Recovery::Failed;
+    }
+    if (!alloc.is_live()) {
+        return Recovery::Dead;
+    }
+    bool has_crashed =
+        has_crashed_since(first_seen_.try_emplace(alloc.id, alloc).first->second, alloc);
+    if (const auto before = before_restart_.find(instance_of(job_, alloc));
+        before != before_restart_.end()) {
+        has_crashed |= before->second.id == alloc.id
+                           ? !crash_since_restart(before->second, alloc).empty()
+                           : has_failed_after_start(alloc);
+    }
+    const bool only_hangs = state == InstanceState::Unhealthy && alloc.runs() &&
+                            alloc.id == instance.first_id && !instance.is_restarted;
+    const bool is_overdue = state != InstanceState::Serving && elapsed >= health.deadline;
+    return has_crashed || only_hangs || is_overdue ? Recovery::Failed : Recovery::Pending;
+}
+
+std::string RestartGate::advice_for(Recovery recovery) const {
+    return recovery == Recovery::Dead
+               ? fmt::format(
+                     "To replace what has failed: {} job eval -force-reschedule {}",
+                     job_.program,
+                     job_.id
+                 )
+               : fmt::format("To see why: {} job status {}", job_.program, job_.id);
+}
+
+GateOutcome RestartGate::judge(
+    const std::set<std::string>& leaving,
+    const Allocations& allocs,
+    const ReadState& read_state,
+    Duration elapsed
+) {
+    Map<const Allocation*> serving;
+    std::set<std::string> groups;
+    for (const Allocation& alloc : allocs) {
+        if (leaving.contains(alloc.id) && protects(alloc) && !groups.contains(alloc.group) &&
+            read_state(alloc) == InstanceState::Serving) {
+            serving[alloc.group] = &alloc;
+            groups.insert(alloc.group);
+        }
+    }
+    if (serving.empty()) {
+        return {succeeded()};
+    }
+    GateOutcome out{judge_suspects(groups, leaving, allocs, read_state, elapsed)};
+    if (out.outcome.has_failed()) {
+        const std::string next = job_.display_id(*serving.begin()->second);
+        out.outcome.reason += fmt::format(
+            "\nThe instances that serve were not restarted, because the same could happen to them. "
+            "To restart the next one anyway: {} alloc restart {}",
+            job_.program,
+            next
+        );
+    }
+    for (const auto& [group, last] : serving) {
+        if (out.outcome.state != Outcome::State::Succeeded) {
+            break;
+        }
+        out = {judge_last_instance(*last, leaving, allocs, read_state, elapsed), group};
+    }
+    NL_ASSERT(!out.outcome.is_waiting() || !out.outcome.reason.empty());
+    return out;
+}
+
+Outcome RestartGate::judge_restarted(
+    const Allocations& allocs, const ReadState& read_state, Duration elapsed
+) {
+    for (const Allocation& alloc : allocs) {
+        // Nothing more is going to stop, so that time would protect no instance.
+        if (protects(alloc) && !job_.groups.at(alloc.group).health.has_checks) {
+            instances_[instance_of(job_, alloc)].is_suspect = false;
+        }
+    }
+    return judge_suspects({}, {}, allocs, read_state, elapsed);
+}
+
+Outcome RestartGate::judge_suspects(
+    const std::set<std::string>& groups,
+    const std::set<std::string>& leaving,
+    const Allocations& allocs,
+    const ReadState& read_state,
+    Duration elapsed
+) {
+    Outcome out = succeeded();
+    for (const Allocation& alloc : allocs) {
+        if (leaving.contains(alloc.id) || !is_instance(allocs, alloc)) {
+            continue;
+        }
+        Instance& instance = instances_[instance_of(job_, alloc)];
+        if (instance.has_recovered && groups.contains(alloc.group) && !alloc.runs()) {
+            instance.is_suspect = true;
+        }
+        if (!instance.is_suspect) {
+            continue;
+        }
+        const Recovery recovery = recovery_of(alloc, read_state(alloc), elapsed);
+        if (recovery < Recovery::Pending) {
+            return failed(fmt::format(
+                "Allocation \"{}\" of group \"{}\" does not serve, and its instance did until a "
+                "restart. {}",
+                job_.display_id(alloc),
+                alloc.group,
+                advice_for(recovery)
+            ));
+        }
+        if (recovery == Recovery::Pending && !out.is_waiting()) {
+            out = waiting(fmt::format(
+                "Waiting up to {} for allocation \"{}\" to serve after its restart",
+                to_string(job_.groups.at(alloc.group).health.deadline),
+                job_.display_id(alloc)
+            ));
+        }
+    }
+    return out;
+}
+
+Outcome RestartGate::judge_last_instance(
+    const Allocation& last,
+    const std::set<std::string>& leaving,
+    const Allocations& allocs,
+    const ReadState& read_state,
+    Duration elapsed
+) {
+    const RestartedGroup& group = job_.groups.at(last.group);
+    std::optional<Recovery> best;
+    for (const Allocation& alloc : allocs) {
+        if (alloc.group != last.group || leaving.contains(alloc.id) ||
+            !is_instance(allocs, alloc)) {
+            continue;
+        }
+        const InstanceState state = read_state(alloc);
+        // An instance that hangs has passed its checks at some time.
+        const bool is_standby = group.may_have_standby && state == InstanceState::Unhealthy &&
+                                alloc.runs() && !alloc.is_healthy.value_or(false);
+        const Recovery recovery =
+            is_standby ? Recovery::Serves : recovery_of(alloc, state, elapsed);
+        if (recovery == Recovery::Serves) {
+            return succeeded();
+        }
+        best = std::max(best.value_or(recovery), recovery);
+    }
+    if (!best) {
+        return succeeded();
+    }
+    if (best == Recovery::Pending) {
+        return waiting(fmt::format(
+            "Waiting up to {} for another instance of group \"{}\" to serve, before the last one "
+            "that serves is stopped",
+            to_string(group.health.deadline),
+            last.group
+        ));
+    }
+    return failed(fmt::format(
+        "Allocation \"{0}\" was not restarted, because it is the last of group \"{1}\" that "
+        "serves. "
+        "{2}\nTo restart it anyway: {3} alloc restart {0}",
+        job_.display_id(last),
+        last.group,
+        advice_for(*best),
+        job_.program
+    ));
+}
+
+}  // namespace nl::outcome
