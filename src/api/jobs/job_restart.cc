@@ -35,12 +35,17 @@ model::JobRestart restart_view(const Context& c, const model::Evaluation& eval) 
     out.eval_id = eval.id;
     out.status = model::to_string(eval.status);
     out.status_description = eval.status_description;
+    if (eval.status == model::EvalStatus::Pending) {
+        const std::string wait = server::describe_restart_wait(c.state, eval, c.wall);
+        out.status_description = wait.empty() ? out.status_description : wait;
+    }
     out.begin_time = eval.create_time;
     if (eval.plan_annotations) {
         for (const auto& [group, updates] : eval.plan_annotations->desired_tg_updates) {
             out.total += updates.migrate;
         }
     }
+    bool stops_first = false;
     for (const state::AllocView alloc : c.state.allocs_of_job(eval.namespace_, eval.job_id)) {
         const bool old = alloc.create_index() < eval.create_index;
         if (old && !alloc.terminal() &&
@@ -51,10 +56,12 @@ model::JobRestart restart_view(const Context& c, const model::Evaluation& eval) 
         const bool lacked_room = record && record->owner_id == eval.id &&
                                  record->order == model::ReplacementOrder::StopFirst &&
                                  model::starts_successor_first(alloc.job(), alloc.group());
-        if (lacked_room && eval.status == model::EvalStatus::Pending) {
-            out.status_description =
-                "No node has room for a successor, so each allocation stops first";
-        }
+        stops_first = stops_first || lacked_room;
+    }
+    if (stops_first && eval.status == model::EvalStatus::Pending) {
+        const bool waits = out.status_description != eval.status_description;
+        out.status_description = (waits ? out.status_description + ". " : "") +
+                                 "No node has room for a successor, so each allocation stops first";
     }
     return out;
 }

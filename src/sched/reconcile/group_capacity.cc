@@ -1,6 +1,7 @@
 #include "sched/reconcile/group_capacity.h"
 
 #include "sched/reconcile/availability.h"
+#include "sched/reconcile/serving.h"
 #include "state/queries/replacements.h"
 
 #include <algorithm>
@@ -68,10 +69,18 @@ GroupCapacity capacity_of(
 bool is_planned_disruption(
     const state::Snapshot& snapshot, const state::AllocView& alloc, WallTime wall
 ) {
-    return !alloc.terminal() && !alloc.canary() && alloc.job().type == "service" &&
-           state::move_request(snapshot, alloc).kind == state::MoveKind::Planned &&
-           (is_available_alloc(snapshot, alloc, alloc.group(), wall) ||
-            awaits_new_health_report(alloc));
+    if (alloc.terminal() || alloc.canary() || alloc.job().type != "service") {
+        return false;
+    }
+    const state::MoveRequest move = state::move_request(snapshot, alloc);
+    if (move.kind != state::MoveKind::Planned) {
+        return false;
+    }
+    // A restart is the usual remedy for an instance that hangs.
+    const bool is_repair = move.owner == model::ReplacementOwner::Restart &&
+                           serving_of(snapshot, alloc, wall) == Serving::Down;
+    return !is_repair && (is_available_alloc(snapshot, alloc, alloc.group(), wall) ||
+                          awaits_new_health_report(alloc));
 }
 
 std::int64_t room_to_stop(

@@ -3,6 +3,7 @@
 #include "model/allocation/end_reason.h"
 #include "sched/reconcile/availability.h"
 #include "sched/reconcile/group_capacity.h"
+#include "sched/reconcile/serving.h"
 #include "server/nodes/node_evals.h"
 #include "server/updates/replacements.h"
 #include "state/commands/alloc.h"
@@ -25,34 +26,71 @@ constexpr Duration kRestartMax = hours(7 * 24);
 /// How much longer than a successor's deadline a restart may make no progress.
 constexpr Duration kRestartStallGrace = minutes(5);
 
+/// The evaluation that follows a failure or a stop exists within this time.
+constexpr Duration kRestartStuckAfter = seconds(3);
+
 /// One group of a job that is being restarted.
 struct GroupState {
-    /// Allocations still to replace. Unavailable ones go first, because stopping them costs no
-    /// capacity.
+    /// Allocations still to replace, in their order. Stopping the first two kinds costs no
+    /// capacity, although an unavailable one may turn out to serve.
+    std::vector<state::AllocView> down;
     std::vector<state::AllocView> unavailable;
     std::vector<state::AllocView> available;
+    std::vector<state::AllocView> unreachable;
     /// Allocations that are stopping, or stopped without a healthy replacement yet.
-    std::int64_t in_progress = 0;
+    std::vector<state::AllocView> in_progress;
+    /// Replacements that were found healthy, and do not serve now.
+    std::vector<state::AllocView> relapsed;
     sched::GroupCapacity capacity;
+    /// A system job has no count, so `capacity` knows only the allocations that it was given.
+    bool is_per_node = false;
+    std::int64_t serving = 0;
+    std::int64_t doubtful = 0;
+    bool has_dead_node = false;
     std::int64_t parallel = 1;
     Duration deadline;
 
-    std::size_t left() const { return unavailable.size() + available.size(); }
+    std::size_t left() const {
+        return down.size() + unavailable.size() + available.size() + unreachable.size();
+    }
+    std::int64_t missing() const { return capacity.missing() + (is_per_node ? doubtful : 0); }
     /// Returns the allocations to replace now.
     std::vector<state::AllocView> next() const {
-        // Unhealthy allocations already count as missing.
-        const std::int64_t others =
-            std::max<std::int64_t>(capacity.missing() - std::ssize(unavailable), 0);
         std::vector<state::AllocView> out;
         const auto take = [&](const std::vector<state::AllocView>& from, std::int64_t room) {
             const auto most = std::clamp<std::int64_t>(room, 0, std::ssize(from));
             out.insert(out.end(), from.begin(), from.begin() + most);
         };
-        take(unavailable, parallel - others);
-        take(available, capacity.room(parallel));
+        take(down, parallel - std::ssize(in_progress));
+        // Unhealthy allocations already count as missing.
+        const std::int64_t others =
+            std::max<std::int64_t>(missing() - std::ssize(down) - std::ssize(unavailable), 0);
+        take(unavailable, parallel - others - std::ssize(out));
+        take(available, std::min(parallel - missing(), has_dead_node ? serving - 1 : serving));
+        // They count as missing, so the others may have to wait for their replacements.
+        if (out.empty() && in_progress.empty() && !is_per_node) {
+            take(unreachable, parallel);
+        }
         return out;
     }
 };
+
+bool is_out_of_reach(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+    const model::Node* node = snapshot.node(alloc.node_id());
+    return alloc.client_status() == model::AllocClientStatus::Unknown ||
+           (node != nullptr && node->status == model::NodeStatus::Disconnected);
+}
+
+/// Returns true for a system job's allocation that has failed for good on a node that wants one.
+bool is_dead_on_its_node(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+    const auto job = snapshot.job(alloc.namespace_(), alloc.job_id());
+    const model::Node* node = snapshot.node(alloc.node_id());
+    return alloc.client_status() == model::AllocClientStatus::Failed && !alloc.server_terminal() &&
+           alloc.details().next_allocation.is_nil() && job != nullptr && job->type == "system" &&
+           job->version == alloc.job().version && node != nullptr &&
+           node->status == model::NodeStatus::Ready &&
+           node->scheduling_eligibility == model::NodeEligibility::Eligible;
+}
 
 Duration time_to_stop(const model::TaskGroup& group) {
     Duration out = group.shutdown_delay.value_or(Duration{});
@@ -74,7 +112,11 @@ std::map<std::string, GroupState> groups_of(
         const model::AllocReplacement* record = alloc.details().replacement.get();
         const bool is_awaited =
             state::is_open_replacement(record) && record->owner_id == restart.id;
-        if ((alloc.client_terminal() && !is_awaited) ||
+        const bool is_dead = is_dead_on_its_node(snapshot, alloc);
+        const bool is_unreachable = !alloc.client_terminal() && is_out_of_reach(snapshot, alloc);
+        const bool is_given_up = is_unreachable && (alloc.server_terminal() ||
+                                                    !alloc.details().next_allocation.is_nil());
+        if (((alloc.client_terminal() || is_given_up) && !is_awaited && !is_dead) ||
             (planned && !planned->desired_tg_updates.contains(alloc.task_group()))) {
             continue;
         }
@@ -85,15 +127,34 @@ std::map<std::string, GroupState> groups_of(
             state.parallel = sched::migrate_parallel(alloc.group());
             state.deadline = time_to_stop(alloc.group()) + state::successor_deadline(alloc.group());
         }
-        const bool is_well = state.capacity.add(snapshot, alloc, wall);
+        state.is_per_node = alloc.job().type == "system";
+        if (is_dead || (is_unreachable && state.is_per_node)) {
+            // No other node can make up for it, so it only matters to the last one that serves.
+            state.has_dead_node = true;
+            if (!is_dead && alloc.create_index() < restart.create_index) {
+                state.unreachable.push_back(alloc);
+            }
+            continue;
+        }
+        const sched::Serving serving = alloc.terminal() ? sched::Serving::Presumably
+                                                        : sched::serving_of(snapshot, alloc, wall);
+        const bool is_doubtful = serving != sched::Serving::Presumably;
+        const bool is_well = !is_doubtful && state.capacity.add(snapshot, alloc, wall);
+        state.serving += is_well ? 1 : 0;
+        state.doubtful += is_doubtful ? 1 : 0;
         // A cancelled request must be withdrawn before the allocation can take another.
         const bool is_requested = alloc.details().desired_transition.migrate.value_or(false);
         if (alloc.terminal() || is_requested || sched::is_leaving(snapshot, alloc)) {
-            ++state.in_progress;
+            state.in_progress.push_back(alloc);
         } else if (alloc.create_index() < restart.create_index) {
-            (is_well ? state.available : state.unavailable).push_back(alloc);
+            (is_unreachable                    ? state.unreachable
+             : serving == sched::Serving::Down ? state.down
+             : is_well                         ? state.available
+                                               : state.unavailable)
+                .push_back(alloc);
         } else if (!is_well) {
-            ++state.in_progress;
+            const bool was_healthy = is_doubtful && alloc.healthy().value_or(false);
+            (was_healthy ? state.relapsed : state.in_progress).push_back(alloc);
         }
     }
     for (auto& [name, state] : out) {
@@ -103,6 +164,50 @@ std::map<std::string, GroupState> groups_of(
         });
     }
     return out;
+}
+
+/// Names a start or a replacement that could let the group's restart proceed, or returns "".
+std::string pending_for(
+    const state::Snapshot& snapshot,
+    const model::Evaluation& restart,
+    const GroupState& group,
+    WallTime wall
+) {
+    for (const auto* allocs : {&group.in_progress, &group.relapsed}) {
+        if (!allocs->empty()) {
+            return fmt::format("the replacement of {} to be healthy", allocs->front().name());
+        }
+    }
+    if (const model::Deployment* deployment =
+            snapshot.latest_deployment(restart.namespace_, restart.job_id);
+        deployment != nullptr && model::is_active(deployment->status)) {
+        return "the job's deployment to provide its missing instances";
+    }
+    for (const model::Evaluation& eval :
+         snapshot.evals_of_job(restart.namespace_, restart.job_id)) {
+        if (eval.status == model::EvalStatus::Pending && !is_restart(eval) &&
+            eval.wait_until < wall + group.deadline) {
+            return "the scheduler to replace a missing instance";
+        }
+    }
+    return "";
+}
+
+std::string why_stuck(const std::string& name, const GroupState& group) {
+    const bool has_only_unreachable = group.left() == group.unreachable.size();
+    return fmt::format(
+        "it cannot go on with the {} left in group \"{}\", because {}",
+        group.left(),
+        name,
+        has_only_unreachable  ? "their nodes are unreachable"
+        : group.missing() > 0 ? fmt::format(
+                                    "its unavailable instances ({}) reach migrate.max_parallel "
+                                    "({}), and nothing is about to replace them",
+                                    group.missing(),
+                                    group.parallel
+                                )
+                              : "no other instance serves"
+    );
 }
 
 /// Returns why the restart has failed, or "".
@@ -162,6 +267,20 @@ model::Evaluation restart_evaluation(
         }
     }
     return eval;
+}
+
+std::string describe_restart_wait(
+    const state::Snapshot& snapshot, const model::Evaluation& restart, WallTime wall
+) {
+    for (const auto& [name, group] : groups_of(snapshot, restart, wall)) {
+        const bool is_paused =
+            (group.left() > 0 || !group.in_progress.empty()) && group.next().empty();
+        if (const std::string what = is_paused ? pending_for(snapshot, restart, group, wall) : "";
+            !what.empty()) {
+            return "Waiting for " + what;
+        }
+    }
+    return "";
 }
 
 void Restarts::changed(const model::Evaluation& eval, Instant now) {
@@ -230,9 +349,16 @@ std::vector<state::Command> Restarts::tick(
         std::size_t left = 0;
         std::int64_t unwell = 0;
         Duration deadline;
+        std::string stuck;
+        bool may_proceed = false;
         for (const auto& [name, group] : groups_of(snapshot, restart, wall)) {
             left += group.left();
-            unwell += group.in_progress;
+            unwell += std::ssize(group.in_progress);
+            if (group.left() > 0 && pending_for(snapshot, restart, group, wall).empty()) {
+                stuck = why_stuck(name, group);
+            } else {
+                may_proceed = may_proceed || group.left() > 0 || !group.in_progress.empty();
+            }
             deadline = std::max(deadline, group.deadline + kRestartStallGrace);
             for (const state::AllocView& alloc : group.next()) {
                 moves.items.push_back(
@@ -244,12 +370,19 @@ std::vector<state::Command> Restarts::tick(
         if (progress.left != left) {
             progress = {left, now};
         }
+        if (stuck.empty() || may_proceed || !moves.items.empty()) {
+            progress.stuck_since.reset();
+        } else if (!progress.stuck_since) {
+            progress.stuck_since = now;
+        }
         if (!moves.items.empty()) {
             disruptions.begin(key);
             moves.evals.push_back(job_evaluation(*job, "alloc-stop", wall, rng));
             commands.push_back(state::make_command(moves, wall, rng.next()));
         } else if (left == 0 && unwell == 0) {
             end(restart, model::EvalStatus::Complete, "All allocations were replaced");
+        } else if (progress.stuck_since && now - *progress.stuck_since >= kRestartStuckAfter) {
+            end(restart, model::EvalStatus::Failed, std::move(stuck));
         } else if (now - progress.since >= deadline) {
             end(restart,
                 model::EvalStatus::Failed,

@@ -15,6 +15,8 @@
 #include "state/snapshot.h"
 
 #include <map>
+#include <optional>
+#include <string>
 #include <vector>
 
 namespace nl::server {
@@ -27,6 +29,12 @@ inline bool is_restart(const model::Evaluation& eval) {
 /// number of allocations to replace in each group. The caller chooses `id`.
 model::Evaluation restart_evaluation(
     const state::Snapshot& snapshot, const model::Job& job, const Uuid& id, WallTime wall
+);
+
+/// Says what the pending restart is waiting for, in a sentence that begins with "Waiting", or
+/// returns "".
+std::string describe_restart_wait(
+    const state::Snapshot& snapshot, const model::Evaluation& restart, WallTime wall
 );
 
 class Restarts {
@@ -53,6 +61,8 @@ private:
     struct Progress {
         std::size_t left{0};
         Instant since;
+        /// Since when nothing has been pending that could let it proceed.
+        std::optional<Instant> stuck_since{};
     };
     std::map<Uuid, Progress> evals_;
     Instant due_ = Instant::max();

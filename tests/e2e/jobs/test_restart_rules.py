@@ -1,0 +1,126 @@
+"""`job restart` never makes a service worse, with a real agent. The unit tests of `outcome` and `server` try every combination."""
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from commands.test_import import manager
+from harness import Cluster, until
+
+S = 1_000_000_000
+
+
+@pytest.fixture(scope="module", name="agent")
+def an_agent():
+    with Cluster() as cluster:
+        yield cluster.ready()
+
+
+class Service:
+    """Each instance serves while its file exists. It reads the file `config` at its start: "bad" crashes it, and "deaf" keeps it from serving."""
+
+    def __init__(self, agent, folder, name, count, **group):
+        self.agent, self.api, self.folder, self.name = agent, agent.api(), folder, name
+        self.configure("good")
+        up = f"{folder}/up.$NOMAD_ALLOC_INDEX"
+        script = (f"trap 'rm -f {up}; echo down >> {folder}/trace; exit 0' INT TERM; case $(cat {folder}/config) in bad) exit 7;; "
+                  f"good) sleep 1 & wait; touch {up}; echo up >> {folder}/trace;; esac; sleep 600 & wait")
+        check = {"Type": "script", "TaskName": "t", "Command": "/bin/sh", "Args": ["-c", f"test -e {up} || exit 2"], "Interval": S, "Timeout": 20 * S}
+        task = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sh", "args": ["-c", script]}, "Resources": {"CPU": 20, "MemoryMB": 32}}
+        self.job = {"ID": name, "TaskGroups": [{
+            "Name": "g", "Count": count, "Tasks": [task], "Services": [{"Name": name, "Provider": "nomad", "Checks": [check]}],
+            "Update": {"MinHealthyTime": S // 10}, "Migrate": {"MinHealthyTime": S // 10},
+            "RestartPolicy": {"Attempts": 100, "Interval": 7200 * S, "Delay": 60 * S, "Mode": "delay"}, **group}]}
+        self.api.put("/v1/jobs", {"Job": self.job})
+        self.api.wait("the deployment", f"/v1/job/{name}/deployment", lambda found: found and found["Status"] == "successful")
+
+    def configure(self, word):
+        (self.folder / "config").write_text(word)
+
+    def serving(self):
+        return len(list(self.folder.glob("up.*")))
+
+    def restart(self, *flags):
+        return self.agent.cli("job", "restart", *flags, self.name, check=False)
+
+
+@pytest.mark.parametrize("flags", [[], ["-reschedule"]])
+def test_retries_break_no_further_instance_and_a_repair_restarts_all(agent, tmp_path, flags):
+    service = Service(agent, tmp_path, f"retried{len(flags)}", 3)
+    service.configure("bad")
+    for _ in range(2):
+        done = service.restart(*flags)
+        assert (done.returncode, service.serving()) == (1, 2), done.stderr
+    assert "did until a restart" in done.stderr and "alloc restart" in done.stderr
+    service.configure("good")
+    done = service.restart(*flags)
+    assert done.returncode == 0, done.stderr
+    assert (service.serving(), (tmp_path / "trace").read_text().count("up")) == (3, 6)
+
+
+@pytest.mark.parametrize("flags", [[], ["-rolling"]])
+def test_the_last_serving_instance_waits_for_a_hung_one(agent, tmp_path, flags):
+    service = Service(agent, tmp_path, f"hung{len(flags)}", 2)
+    (tmp_path / "up.1").unlink()
+    until("the failing check", lambda: len(agent.api().get(f"/v1/service/{service.name}?healthy=true")) == 1)
+    (tmp_path / "trace").write_text("")
+    done = service.restart(*flags)
+    assert done.returncode == 0 and "Waiting" in done.stderr, done.stderr
+    assert (tmp_path / "trace").read_text().split() == ["down", "up", "down", "up"]
+
+
+def test_a_rolling_restart_ends_beside_a_dead_instance(agent, tmp_path):
+    service = Service(agent, tmp_path, "dead", 2, RestartPolicy={"Attempts": 0, "Mode": "fail"}, ReschedulePolicy={"Attempts": 0, "Unlimited": False})
+    agent.cli("alloc", "signal", "-s", "SIGKILL", service.api.get("/v1/job/dead/allocations")[0]["ID"])
+    service.api.wait_allocs("dead", lambda allocs: any(one["ClientStatus"] == "failed" for one in allocs))
+    done = service.restart("-rolling")
+    assert done.returncode == 1 and "nothing is about to replace them" in done.stderr and "job eval -force-reschedule dead" in done.stderr
+    assert len(service.api.get("/v1/job/dead/allocations")) == 2
+
+
+def test_the_last_line_names_both_versions_and_its_advice_works(agent, tmp_path):
+    def downgrade(flag):
+        (folder := tmp_path / flag).mkdir()
+        service = Service(agent, folder, f"versions{flag}", 1)
+        service.configure("deaf")
+        service.job["TaskGroups"][0]["Tasks"][0]["Env"] = {"VERSION": "1"}
+        service.api.put("/v1/jobs", {"Job": service.job})
+        service.api.wait_allocs(service.name, lambda allocs: any(one["JobVersion"] == 1 and one["ClientStatus"] == "running" for one in allocs))
+        service.api.put("/v1/deployment/fail/" + service.api.get(f"/v1/job/{service.name}/deployment")["ID"])
+        service.configure("good")
+        done = service.restart(flag)
+        last = done.stdout.splitlines()[-1]
+        assert done.returncode == 0 and "run version 0, and not version 1" in last, done.stdout + done.stderr
+        for command in last.split(": ")[-1].split(" && "):
+            agent.cli(*command.split()[1:])
+        (alloc,) = [one for one in service.api.get(f"/v1/job/{service.name}/allocations") if one["DesiredStatus"] == "run"]
+        assert service.api.get(f"/v1/allocation/{alloc['ID']}")["Job"]["TaskGroups"][0]["Tasks"][0]["Env"] == {"VERSION": "1"}
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(downgrade, ["-reschedule", "-rolling"]))
+
+
+def test_an_unreachable_instance_goes_last():
+    with Cluster() as cluster:
+        (server,) = cluster.start_servers(1, lambda _: 'heartbeat_grace = "10m"')
+        nodes = cluster.start_clients(3)
+        api = server.api()
+        api.wait_leader()
+        api.wait("the nodes", "/v1/nodes", lambda found: [one["Status"] for one in found] == ["ready"] * 3)
+        task = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sleep", "args": ["600"]}, "Resources": {"CPU": 20, "MemoryMB": 32}}
+        api.put("/v1/jobs", {"Job": {"ID": "agent", "Type": "system", "TaskGroups": [{"Name": "g", "Update": {"MaxParallel": 0}, "Tasks": [task]}]}})
+        first = api.wait_allocs("agent", lambda allocs: [one["ClientStatus"] for one in allocs] == ["running"] * 3 and allocs[0])
+        next(node for node in nodes if node.name == first["NodeName"]).kill()
+        done = server.cli("job", "restart", "agent", check=False)
+        assert done.returncode == 1 and "is not connected" in done.stderr
+        api.wait_allocs("agent", lambda allocs: sorted(one["TaskStates"]["t"]["Restarts"] for one in allocs) == [0, 1, 1])
+
+
+def test_a_token_that_cannot_list_jobs_can_reschedule():
+    with Cluster() as cluster:
+        agent = cluster.single("acl {\n enabled = true\n}\n")
+        api = manager(agent)
+        api.put("/v1/acl/policy/restarts", {"Name": "restarts", "Rules": 'namespace "default" {\n capabilities = ["read-job", "alloc-lifecycle"]\n}'})
+        token = api.put("/v1/acl/token", {"Type": "client", "Policies": ["restarts"]})["SecretID"]
+        task = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sleep", "args": ["600"]}}
+        api.put("/v1/jobs", {"Job": {"ID": "web", "TaskGroups": [{"Name": "g", "Update": {"MaxParallel": 0}, "Tasks": [task]}]}})
+        api.wait_allocs("web", lambda allocs: allocs[0]["ClientStatus"] == "running")
+        assert "restarted successfully" in agent.cli("job", "restart", "-reschedule", "web", token=token).stdout
