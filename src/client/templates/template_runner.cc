@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/codec.h"
+#include "base/strings.h"
 #include "client/templates/consul_functions.h"
 #include "client/templates/env_file.h"
 #include "client/templates/template_values.h"
@@ -232,6 +233,18 @@ void TemplateRunner::begin(RunnerContext& c, const StringMap& env, bool again) {
             for (Item& item : items_) {
                 item.dirty = item.dirty || !item.spec.once;
                 item.due = c.now.instant;
+                // A source that is its own destination no longer holds the template.
+                const bool has_source =
+                    !item.source.empty() &&
+                    strings::clean_path(item.source) != strings::clean_path(item.destination);
+                if (has_source && !item.spec.once && !item.reading) {
+                    item.reading = true;
+                    item.is_for_start = true;
+                    source_reads_.emplace(
+                        ask_for_file(c, item.source),
+                        static_cast<std::size_t>(&item - items_.data())
+                    );
+                }
             }
         }
         render_due(c);
@@ -356,7 +369,8 @@ void TemplateRunner::render_due(RunnerContext& c) {
         if (!error_.empty()) {
             return;
         }
-        if (!item.parsed || !item.dirty || item.writing || item.due > c.now.instant) {
+        if (!item.parsed || !item.dirty || item.reading || item.writing ||
+            item.due > c.now.instant) {
             continue;
         }
         item.postponed = !may_execute(c);
@@ -386,9 +400,15 @@ void TemplateRunner::render(RunnerContext& c, Item& item) {
     item.needs = asked_;
     if (!missing_.empty()) {
         // Whatever else it says: it does not know enough yet.
+        if (std::exchange(item.is_for_start, false) && !stays(item)) {
+            // The task must not start with the old content while the new source's values arrive.
+            item.rendered = false;
+            item.before.reset();
+        }
         return;
     }
     if (!out && stays(item)) {
+        item.is_for_start = false;
         // What no instance can have must not end all of them.
         keep_file(c, item);
         item.held.reset();
@@ -413,6 +433,7 @@ void TemplateRunner::write(RunnerContext& c, Item& item, std::string content) {
     const std::uint64_t check = check_of(content);
     item.problem.clear();
     if (stays(item) && (item.rendered ? item.check : item.before) != check) {
+        item.is_for_start = false;
         hold(c, item, std::move(content), check);
         return;
     }
@@ -478,6 +499,7 @@ void TemplateRunner::take_held(RunnerContext& c) {
 }
 
 void TemplateRunner::put(RunnerContext& c, Item& item, std::string content, std::uint64_t check) {
+    const bool is_for_start = std::exchange(item.is_for_start, false);
     const bool same = item.check == check;
     const bool same_as_before = !item.rendered && item.before == check;
     if (item.spec.envvars) {
@@ -511,7 +533,9 @@ void TemplateRunner::put(RunnerContext& c, Item& item, std::string content, std:
     writes_.emplace(ticket, static_cast<std::size_t>(&item - items_.data()));
     c.out.files.push_back({ticket, std::move(work)});
     if (changed_under_task) {
-        note_change(c, item);
+        if (!is_for_start) {
+            note_change(c, item);
+        }
     } else if (!item.before && item.spec.change_mode == "script" && item.spec.change_script &&
                item.spec.change_script->run_on_first_render) {
         first_scripts_.push_back(script_of(*item.spec.change_script));
@@ -676,11 +700,20 @@ bool TemplateRunner::on_files(RunnerContext& c, const env::FileDone& done) {
     if (const auto at = source_reads_.find(done.ticket); at != source_reads_.end()) {
         Item& item = items_[at->second];
         source_reads_.erase(at);
-        if (!done.result) {
+        if (!done.result && !item.parsed) {
             error_ = fmt::format("template source: {}", done.result.error().message);
             return true;
         }
-        parse(c, item, done.data);
+        if (done.result) {
+            parse(c, item, done.data);
+        } else {
+            item.reading = false;
+            message_ = fmt::format(
+                "cannot read {} again; keeping its last content: {}",
+                item.source,
+                done.result.error().message
+            );
+        }
         render_due(c);
         return true;
     }
@@ -784,7 +817,7 @@ Instant TemplateRunner::deadline() const {
         at = std::min(at, tell_missing_);
     }
     for (const Item& item : items_) {
-        if (item.dirty && item.parsed && !item.writing) {
+        if (item.dirty && item.parsed && !item.reading && !item.writing) {
             at = std::min(at, item.due);
         }
     }
@@ -805,7 +838,7 @@ void TemplateRunner::end(RunnerContext& c) {
 
 bool TemplateRunner::is_updating() const {
     return std::ranges::any_of(items_, [](const Item& item) {
-        return item.writing || item.postponed;
+        return item.reading || item.writing || item.postponed;
     });
 }
 

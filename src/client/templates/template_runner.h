@@ -102,6 +102,8 @@ private:
         std::string source;
         std::optional<expr::Template> parsed;
         bool reading{};
+        /// Its source was read again for the task's next start, which needs no change_mode.
+        bool is_for_start{};
         /// To be rendered, not before `due`.
         bool dirty{true};
         Instant due;
