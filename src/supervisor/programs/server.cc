@@ -193,7 +193,13 @@ bool Server::interrupt_tasks(std::int64_t now) {
             task->is_interrupted = true;
             task->kill_at_ns = now + task->kill_timeout_ns;
             timed_.insert(serial);
-            syscall(SYS_pidfd_send_signal, task->pidfd, static_cast<int>(task->kill_signal), nullptr, 0);
+            // This SIGTERM stands in for the machine's, which every process gets exactly once.
+            const int reached = task->kill_signal != SIGTERM ? 0
+                                : task->cgroups.empty()      ? signal_session(task->pid, SIGTERM)
+                                                             : signal_cgroups({task->cgroups.front()}, SIGTERM);
+            if (reached == 0) {
+                syscall(SYS_pidfd_send_signal, task->pidfd, static_cast<int>(task->kill_signal), nullptr, 0);
+            }
         }
     }
     return is_any_running;
@@ -232,7 +238,8 @@ void Server::timers() {
         }
     }
     for (const std::uint64_t serial : recheck) {
-        look_for_exit(*tasks_.at(serial));
+        Task& task = *tasks_.at(serial);
+        task.own_child ? reap_own(task) : look_for_exit(task);
     }
     for (Removal& removal : removals_) {
         if (removal.at_ns > now) {

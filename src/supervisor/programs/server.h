@@ -180,6 +180,9 @@ private:
     void finish(Task& task, ExitInfo exit);
     void erase(std::uint64_t serial);
     int signal_all(Task& task, int signal);
+    /// A start script ends at a shutdown's SIGTERM while its program is still saving its work. Returns
+    /// true, and checks again soon, until the rest have exited or were killed at the kill timeout.
+    bool awaits_other_processes(Task& task);
     void remove_cgroups(std::vector<std::string> folders);
 
     // adopt.cc

@@ -112,10 +112,23 @@ void Server::gate_spoke(Task& task) {
     }
 }
 
+bool Server::awaits_other_processes(Task& task) {
+    if (!task.is_interrupted || task.kill_signal != SIGTERM || signal_cgroups(task.cgroups, 0) == 0) {
+        return false;
+    }
+    epoll_ctl(epoll_, EPOLL_CTL_DEL, task.pidfd, nullptr);
+    task.recheck_at_ns = monotonic_ns() + kRecheckNs;
+    timed_.insert(task.serial);
+    return true;
+}
+
 void Server::reap_own(Task& task) {
     constexpr int kPidfdType = 3;  // P_PIDFD
     const auto ended = wait_for(kPidfdType, task.pidfd, WEXITED | WNOHANG | WNOWAIT);
     if (!ended) {
+        return;
+    }
+    if (awaits_other_processes(task)) {
         return;
     }
     if (task.gate >= 0) {
@@ -152,6 +165,9 @@ void Server::read_journal() {
 }
 
 void Server::look_for_exit(Task& task) {
+    if (awaits_other_processes(task)) {
+        return;
+    }
     // The guardian records an exit before it reaps, so the journal must be read after this check.
     const bool is_gone = start_time_of(task.pid) != task.start_time;
     read_journal();

@@ -114,7 +114,10 @@ def test_a_shutdown_sends_kill_signals_and_starts_spares_but_a_restart_does_neit
         slow = f"trap 'touch {tmp_path}/signaled; until test -e {tmp_path}/saved; do sleep 0.1; done; exit 0' USR1; echo up; sleep 1000 & wait"
         register(server, "slow", slow, "raw_exec", "batch", KillSignal="SIGUSR1", KillTimeout=30 * 10**9)
         register(server, "plain", noting_task("t", tmp_path / "plain")["Config"]["args"][1], "raw_exec", "batch")
-        for name, tasks in {"early": [noting_task("t", tmp_path / "early-main"), noting_task("side", tmp_path / "early-sidecar", SIDECAR | SIGNAL)],
+        # The start script ends at SIGTERM, while its program needs a moment to save its work.
+        saving = noting_task("t", tmp_path / "early-main")["Config"]["args"][1].replace("trap '", "trap 'sleep 0.3; ")
+        wrapped = {"Config": {"command": "/bin/sh", "args": ["-c", 'sh -c "$0"; echo ended', saving]}} if os.geteuid() == 0 else {}
+        for name, tasks in {"early": [noting_task("t", tmp_path / "early-main", wrapped), noting_task("side", tmp_path / "early-sidecar", SIDECAR | SIGNAL)],
                             "late": [noting_task("t", tmp_path / "late-main", SIGNAL), noting_task("side", tmp_path / "late-sidecar", SIDECAR)]}.items():
             server.api().put("/v1/jobs", {"Job": {"ID": name, "TaskGroups": [{"Name": "g", "Tasks": tasks}]}})
         until("the tasks with sidecars", lambda: len(list(tmp_path.glob("*.up"))) == 5)
