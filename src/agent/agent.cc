@@ -5,6 +5,7 @@
 #include "agent/backups/backup_upkeep_loop.h"
 #include "agent/backups/cluster_backups.h"
 #include "agent/backups/store_check.h"
+#include "agent/cluster_port_check.h"
 #include "agent/config/addresses/address_template.h"
 #include "agent/config/client_options.h"
 #include "agent/config/consul_config.h"
@@ -124,6 +125,9 @@ Result<void> Agent::begin() {
     if (server_) {
         batch_queue_->attach(server_->backend(), *pump_, audit_.get());
         NL_TRY_VOID(server_->start(http_advertised_, *pump_));
+        cluster_port_ = std::make_shared<ClusterPortCheck>(options_.config, name_, [this] {
+            return server_->contexts().make();
+        });
     }
     if (c.consul_api) {
         consul_ = std::make_unique<ConsulListeners>(*pump_, audit_);
@@ -521,9 +525,13 @@ Result<void> Agent::begin_client() {
         pump_->serve(std::move(request), std::move(sink));
     };
     o.open_task_api = [this](const std::string& path) { return http_->open_task_api(path); };
-    if (consul_) {
-        o.agent_problems = [this] { return consul_->problems(); };
-    }
+    o.agent_problems = [this] {
+        auto out = consul_ ? consul_->problems() : std::vector<model::NodeProblem>();
+        if (cluster_port_) {
+            std::ranges::move(cluster_port_->problems(io::now()), std::back_inserter(out));
+        }
+        return out;
+    };
     o.on_session_change = [this] {
         housekeeping_->must_post([this] {
             metrics_due_ = {};
@@ -668,6 +676,13 @@ void Agent::refresh() {
     static_cast<void>(housekeeping_->run_at(io::now() + kRefreshInterval, [this] { refresh(); }));
     if (consul_) {
         retry_consul_listeners();
+    }
+    if (cluster_port_ && !client_enabled_) {
+        std::vector<server::Condition> conditions;
+        for (const model::NodeProblem& problem : cluster_port_->problems(io::now())) {
+            conditions.push_back(server::machine_condition(name_, "server", name_, problem));
+        }
+        server_->contexts().report("firewall", std::move(conditions));
     }
     publish();
     if (options_.settings) {

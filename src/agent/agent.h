@@ -28,6 +28,7 @@ namespace nl::agent {
 
 class BackupUpkeepLoop;
 class ClusterBackups;
+class ClusterPortCheck;
 class ManagedTls;
 class RejectionWatch;
 class SettingsSync;
@@ -151,6 +152,8 @@ private:
     std::unique_ptr<HttpListeners> http_;
     /// Null without `consul_api`.
     std::unique_ptr<ConsulListeners> consul_;
+    /// Null without a server. The node's checks use it, or else the housekeeping thread.
+    std::shared_ptr<ClusterPortCheck> cluster_port_;
     std::unique_ptr<Discovery> discovery_;
     /// Null without `managed_tls`.
     std::unique_ptr<ManagedTls> managed_tls_;

@@ -36,6 +36,22 @@ def test_blocked_ports_a_stopped_agent_and_a_wrong_clock_are_reported():
         """)
 
 
+def test_a_blocked_cluster_port_is_a_condition_once_another_machine_needs_it():
+    on_machine("""iptables -A INPUT -i lo -j ACCEPT
+        iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT
+        iptables -P INPUT DROP
+        sudo nomad-lite install
+        eventually "prints firewall-ports nomad-lite node status -self"
+        fails prints firewall nomad-lite top -once
+        iptables -P INPUT ACCEPT
+        eval "other nomad-lite $(nomad-lite cluster invite | grep -o 'install -join.*')"
+        start_other operator api -X GET /v1/status/leader
+        eventually "prints 'other.*ready' nomad-lite node status"
+        iptables -P INPUT DROP
+        eventually "prints 'firewall blocks 4647.*dport 4647 -j ACCEPT' nomad-lite top -once"
+        """)
+
+
 def test_a_full_disk_stops_placements_until_space_is_freed():
     on_machine(
         web_job("before", 8080, "host", kind="system"), web_job("web", 8081, "host"), web_job("system", 8082, "host", kind="system"),
