@@ -4,6 +4,7 @@
 #include "drivers/files/task_paths.h"
 #include "drivers/logs/log_seek.h"
 #include "io/unique_fd.h"
+#include "model/deleted_logs.h"
 #include "protocol/node_calls.h"
 #include "protocol/output_calls.h"
 #include "protocol/port_calls.h"
@@ -574,6 +575,11 @@ Result<void> Reads::follow_logs(Call& call) {
     const std::string root = kept.empty() ? alloc_dir(r.alloc_id) : kept;
     const auto opened = open_beneath(root, "alloc/logs", O_RDONLY | O_DIRECTORY, 0);
     if (!opened && access(root.c_str(), F_OK) != 0) {
+        if (options_.were_logs_deleted && options_.were_logs_deleted(r.alloc_id)) {
+            return fail(
+                ErrorCode::NotFound, "Unknown allocation \"{}\": {}", r.alloc_id, model::kLogsDeletedPhrase
+            );
+        }
         return fail(ErrorCode::NotFound, "Unknown allocation \"{}\"", r.alloc_id);
     }
     NL_TRY(const int raw, opened);

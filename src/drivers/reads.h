@@ -59,6 +59,8 @@ public:
         /// The directory that has the logs of an allocation whose own is gone, "" for none. Any
         /// thread.
         std::function<std::string(const Uuid& alloc)> kept_logs{};
+        /// Returns true if the node has deleted them to free its disk. Any thread.
+        std::function<bool(const Uuid& alloc)> were_logs_deleted{};
         /// Answers CallMethod::KeptLogs. Any thread.
         std::function<std::vector<protocol::KeptLogs>(const protocol::CallRequest&)> find_kept{};
         /// Answers protocol::kListeningPorts. Any thread, and blocks.

@@ -10,6 +10,7 @@
 #include "model/node_shutdown.h"
 #include "server/nodes/node_probes.h"
 #include "server/nodes/node_reachability.h"
+#include "server/nodes/system_coverage.h"
 #include "server/runs/expiry.h"
 #include "server/runs/gang_peers.h"
 #include "server/runs/run_input.h"
@@ -113,6 +114,7 @@ struct Leader::Duties {
         rollouts.rebuild(snapshot, now);
         replacements.rebuild(snapshot, now);
         spares.rebuild(snapshot);
+        coverage.rebuild(snapshot, now);
         periodic.rebuild(snapshot, now, wall);
         expiry.rebuild(snapshot, now, wall);
         triggers.rebuild(snapshot, now);
@@ -188,6 +190,10 @@ struct Leader::Duties {
             queue.applied(effects, now, wall);
             for (const state::NodeChange& change : effects.nodes) {
                 node_changed(change, now);
+                // A constraint may name a unique attribute, which is no part of the node's class.
+                if (effects.command == state::CommandType::NodeRegister) {
+                    coverage.node_changed(change.id, now);
+                }
             }
             for (const state::AllocChange& change : effects.allocs) {
                 if (change.waits_for_turn) {
@@ -242,6 +248,7 @@ struct Leader::Duties {
             (change.created || change.before != change.after || change.capacity_changed ||
              change.eligibility_changed || change.drain_changed)) {
             queue.capacity_changed(change.id);
+            coverage.node_changed(change.id, now);
         }
         if (change.drain_changed || change.deleted) {
             drainer.changed(change.id, snapshot, now);
@@ -439,6 +446,9 @@ struct Leader::Duties {
                 propose(state::make_command(ends, wall, rng.next()));
             }
         }
+        if (auto command = coverage.tick(snapshot, now, wall, rng)) {
+            propose(std::move(*command));
+        }
         disrupt(replacements, now, wall);
         disrupt(drainer, now, wall);
         disrupt(restarts, now, wall);
@@ -627,6 +637,7 @@ struct Leader::Duties {
              disruptions.next_deadline(),
              drainer.next_deadline(),
              restarts.next_deadline(),
+             coverage.next_deadline(),
              rollouts.next_deadline(),
              replacements.next_deadline(),
              spares.next_deadline(),
@@ -658,6 +669,7 @@ struct Leader::Duties {
     Steps steps;
     Disruptions disruptions;
     Drainer drainer;
+    SystemCoverage coverage;
     Restarts restarts;
     Rollouts rollouts;
     Replacements replacements;

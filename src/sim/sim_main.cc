@@ -62,6 +62,7 @@ constexpr std::array kLives{
     NamedLife{"convergence", nl::sim::run_convergence},
     NamedLife{"instances", nl::sim::run_instances},
     NamedLife{"spares", nl::sim::run_spares},
+    NamedLife{"system-races", nl::sim::run_system_races},
 };
 
 int usage() {

@@ -295,6 +295,7 @@ void LogForwarding::tend() {
             missing
         );
         if (missing > 0 && !gone.empty()) {
+            deleted_.add(gone, io::now());
             io::log_warn(
                 "client",
                 "the disk is nearly full, so the retained logs of {} allocations were deleted",

@@ -7,6 +7,7 @@
 #include "api/metrics.h"
 #include "base/uuid.h"
 #include "base/value.h"
+#include "drivers/logs/deleted_logs.h"
 #include "drivers/logs/logs_catalog.h"
 #include "drivers/logs/logs_cursor.h"
 #include "model/allocation/allocation.h"
@@ -66,6 +67,7 @@ public:
     std::vector<protocol::KeptLogs> find(const protocol::CallRequest& request) const {
         return catalog_.find(request);
     }
+    const drivers::DeletedLogs& deleted() const { return deleted_; }
     bool forwards() const { return catalog_.forwards(); }
     void add_metrics(api::Metrics& metrics, const std::string& host) const;
 
@@ -89,6 +91,7 @@ private:
 
     Options options_;
     drivers::LogCatalog catalog_;
+    drivers::DeletedLogs deleted_{options_.state_dir + "/deleted_logs"};
     mutable std::mutex mutex_;
     std::condition_variable changed_;
     LogSettings settings_;

@@ -9,6 +9,7 @@
 #include "cli/runs/raw_logs.h"
 #include "cli/runs/since.h"
 #include "cli/usage/usage_errors.h"
+#include "model/deleted_logs.h"
 
 #include <algorithm>
 #include <charconv>
@@ -247,7 +248,8 @@ public:
         }
         if (const std::string error = frame["Error"].text(); error.contains("Unknown allocation")) {
             has_error_ = true;
-            without_logs_.insert(allocation);
+            (error.contains(model::kLogsDeletedPhrase) ? deleted_logs_ : without_logs_)
+                .insert(allocation);
         } else if (!error.empty()) {
             has_error_ = true;
             warn_once(fmt::format(
@@ -294,6 +296,12 @@ public:
                 context_.program(),
                 short_id(*order_.replaced.begin(), IdLength::Short),
                 order_.replaced.size() > 1 ? "\n`job allocs` lists the others." : ""
+            ));
+        }
+        if (!deleted_logs_.empty()) {
+            warn_once(fmt::format(
+                "The nodes have deleted the logs of {} of the allocations to free disk space.",
+                deleted_logs_.size()
             ));
         }
         if (!without_logs_.empty()) {
@@ -395,6 +403,7 @@ private:
     std::size_t buffered_bytes_ = 0;
     std::set<std::string> warnings_;
     std::set<std::string> without_logs_;
+    std::set<std::string> deleted_logs_;
     std::set<std::string> with_gaps_;
     bool has_output_ = false;
     bool has_error_ = false;

@@ -23,6 +23,11 @@ bool covers_nodes(const model::Job& job) {
            !(job.periodic && job.periodic->enabled) && !(job.parameterized_job && !job.dispatched);
 }
 
+bool is_open_for_work(const model::Node& node) {
+    return node.status == model::NodeStatus::Ready &&
+           node.scheduling_eligibility == model::NodeEligibility::Eligible && !node.drain_strategy;
+}
+
 /// Tests the job's current version and, until that is stable, those that may run in its place.
 template <class Predicate>
 bool any_placeable_version(const state::Snapshot& snapshot, const model::Job& job, Predicate test) {
@@ -70,9 +75,7 @@ std::vector<model::Evaluation> node_evaluations(
         eval.node_modify_index = node.modify_index;
         evals.push_back(std::move(eval));
     };
-    const bool takes_work = node.status == model::NodeStatus::Ready &&
-                            node.scheduling_eligibility == model::NodeEligibility::Eligible &&
-                            !node.drain_strategy;
+    const bool takes_work = is_open_for_work(node);
     // What was lost with the node, or drained from it, has not come to its end there.
     const auto may_go_on = [&](const state::AllocView& alloc) {
         if (!takes_work || alloc.job().type != "sysbatch" || !alloc.server_terminal() ||
@@ -113,7 +116,7 @@ std::vector<model::Evaluation> node_evaluations(
     return evals;
 }
 
-std::vector<model::Evaluation> newer_system_job_evaluations(
+std::vector<model::Evaluation> newer_sysbatch_evaluations(
     const state::Snapshot& snapshot, Index index, WallTime wall, Rng& rng
 ) {
     std::vector<model::Evaluation> evals;
@@ -121,8 +124,55 @@ std::vector<model::Evaluation> newer_system_job_evaluations(
         return evals;
     }
     for (const state::JobRow& row : snapshot.jobs()) {
-        if (row.job->job_modify_index > index && covers_nodes(*row.job)) {
+        if (row.job->job_modify_index > index && row.job->type == "sysbatch" &&
+            covers_nodes(*row.job)) {
             evals.push_back(job_evaluation(*row.job, "node-update", wall, rng));
+        }
+    }
+    return evals;
+}
+
+std::vector<model::Evaluation> missing_system_job_evaluations(
+    const state::Snapshot& snapshot, const std::set<Uuid>& nodes, WallTime wall, Rng& rng
+) {
+    std::vector<model::Evaluation> evals;
+    if (nodes.empty()) {
+        return evals;
+    }
+    sched::RegexCache regexes;
+    for (const state::JobRow& row : snapshot.jobs()) {
+        const model::Job& job = *row.job;
+        // A system job is also "dead" while it has no node at all.
+        if (job.type != "system" || job.stop) {
+            continue;
+        }
+        // A failed allocation holds its node, too.
+        std::set<std::pair<std::string_view, Uuid>> placed;
+        for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
+            if (!alloc.server_terminal() &&
+                alloc.client_status() != model::AllocClientStatus::Lost) {
+                placed.emplace(alloc.task_group(), alloc.node_id());
+            }
+        }
+        const auto lacks_node = [&](const model::Job& version) {
+            return std::ranges::any_of(version.task_groups, [&](const model::TaskGroup& group) {
+                sched::Feasibility rules(version, group, snapshot, regexes);
+                return group.count > 0 && std::ranges::any_of(nodes, [&](const Uuid& id) {
+                           const model::Node* node = snapshot.node(id);
+                           return node != nullptr && is_open_for_work(*node) &&
+                                  !placed.contains({group.name, id}) &&
+                                  sched::in_pool(version, node->node_pool) &&
+                                  sched::in_datacenters(version, node->datacenter) &&
+                                  rules.check(*node) == nullptr;
+                       });
+            });
+        };
+        // Only a failed or unpromoted version has older ones placed for it.
+        const model::Deployment* latest = snapshot.latest_deployment(job.namespace_, job.id);
+        const bool may_be_held =
+            latest != nullptr && latest->status != model::DeploymentStatus::Successful;
+        if (may_be_held ? any_placeable_version(snapshot, job, lacks_node) : lacks_node(job)) {
+            evals.push_back(job_evaluation(job, "node-update", wall, rng));
         }
     }
     return evals;

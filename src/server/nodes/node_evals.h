@@ -9,6 +9,7 @@
 #include "model/node.h"
 #include "state/snapshot.h"
 
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -34,9 +35,16 @@ std::vector<model::Evaluation> changed_node_evaluations(
     Rng& rng
 );
 
-/// Returns evaluations for the system jobs that were registered or changed after `index`.
-std::vector<model::Evaluation> newer_system_job_evaluations(
+/// Returns evaluations for the sysbatch jobs that were registered or changed after `index`. A node
+/// without their allocation may have finished them, so they cannot be found missing later.
+std::vector<model::Evaluation> newer_sysbatch_evaluations(
     const state::Snapshot& snapshot, Index index, WallTime wall, Rng& rng
+);
+
+/// Returns evaluations for the jobs of the type "system" that one of `nodes` could run, and has no
+/// allocation of.
+std::vector<model::Evaluation> missing_system_job_evaluations(
+    const state::Snapshot& snapshot, const std::set<Uuid>& nodes, WallTime wall, Rng& rng
 );
 
 /// A pending evaluation of the job.

@@ -1,6 +1,7 @@
 #include "server/nodes/node_streams.h"
 
 #include "base/check.h"
+#include "model/deleted_logs.h"
 #include "model/node_problems.h"
 #include "server/network/controller.h"
 #include "server/nodes/node_evals.h"
@@ -44,6 +45,15 @@ bool gains_csi_plugin(const model::Node& known, const model::Node& said) {
         return entry.second.healthy &&
                (before == known.csi_node_plugins.end() || !before->second.healthy);
     });
+}
+
+std::optional<model::NodeProblem> deleted_logs_warning(const model::Node& node) {
+    for (model::NodeProblem& problem : model::problems_from_attributes(node.attributes)) {
+        if (problem.name == model::kLogsDeletedProblem) {
+            return std::move(problem);
+        }
+    }
+    return std::nullopt;
 }
 
 bool has_failed_system_alloc(const state::Snapshot& snapshot, const Uuid& node) {
@@ -240,6 +250,14 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
     if (known != nullptr && is_known_as(*known, node) && !retries_system_jobs) {
         go_live(id, at);
         return;
+    }
+    if (const auto warning = deleted_logs_warning(node);
+        warning && known != nullptr && !deleted_logs_warning(*known)) {
+        state::commands::NodeEventsAdd events;
+        events.events.push_back(
+            {node.id, model::NodeEvent{.message = warning->message, .subsystem = "Storage", .timestamp = at.wall}}
+        );
+        out_.commands.emplace_back(next_tag_++, state::make_command(events, at.wall, at.rng.next()));
     }
     node.status = model::NodeStatus::Ready;
     node.status_updated_at = at.wall.unix_ns / 1'000'000'000;
@@ -613,7 +631,7 @@ void NodeStreams::finished(std::uint64_t tag, const Result<Index>& result, const
     if (const auto found = registrations_.find(tag); found != registrations_.end()) {
         const SessionId id = found->second.session;
         // A job that was registered in the meantime may have been evaluated without this node.
-        if (auto evals = newer_system_job_evaluations(
+        if (auto evals = newer_sysbatch_evaluations(
                 at.snapshot, found->second.evaluated_at, at.wall, at.rng
             );
             result && !evals.empty()) {

@@ -171,6 +171,11 @@ LifeOutcome run_instances(std::uint64_t seed, const LifeFaults& faults);
 /// never gains or loses an instance before its node is down. At the end every spare is resolved.
 LifeOutcome run_spares(std::uint64_t seed, const LifeFaults& faults);
 
+/// System jobs that are registered, edited, stopped and started while a change of a node is on its
+/// way through the log: a join, a return, new metadata, eligibility, the end of a drain, or two of
+/// these. After each race, every eligible node that a job matches has an allocation of it.
+LifeOutcome run_system_races(std::uint64_t seed, const LifeFaults& faults);
+
 /// Three regions whose leaders speak over links that are cut and lose messages, with a job that all
 /// of them run and one that runs in one at a time (`failover` with `stop_after`). No more than
 /// max_parallel regions deploy at once, and the second job never runs in two. At the end each

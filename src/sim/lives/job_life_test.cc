@@ -113,6 +113,13 @@ TEST(JobLife, ShortPartitionsStartOnlySpares) {
     ASSERT_EQ(all(run_spares, faults, 30).violation, "");
 }
 
+TEST(JobLife, SystemJobsReachEveryNodeWhateverTheyRaceWith) {
+    const LifeOutcome out = all(run_system_races, {}, 10);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 500U) << "allocations found";
+    ASSERT_EQ(all(run_system_races, kEverything, 20).violation, "");
+}
+
 TEST(JobLife, VolumesHaveOneWriterWhilePluginsFailAndLeadersFall) {
     const LifeOutcome out = all(run_volumes, {.leader_loss = true, .lost_commands = true}, 50);
     ASSERT_EQ(out.violation, "");

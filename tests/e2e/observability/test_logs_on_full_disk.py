@@ -52,6 +52,10 @@ def test_the_namespace_that_holds_the_most_loses_logs_first(disk):
         until("room", lambda: shutil.disk_usage(disk).free > 80 * MEGABYTE)
         assert retained(disk) == [1, 9, 9]
         until("the node to take work", lambda: "nearly full" not in agent.cli("node", "status", "-self").stdout)
+        node = "/v1/node/" + agent.api().get("/v1/nodes")[0]["ID"]
+        agent.api().wait("the node's event", node, lambda found: any("deleted logs" in event["Message"] for event in found["Events"]))
+        oldest = min(agent.api().get("/v1/jobs?namespace=noisy"), key=lambda job: job["CreateIndex"])["ID"]
+        assert "to free disk space" in agent.cli("job", "logs", "-namespace", "noisy", oldest, check=False).stderr
 
 
 def test_a_few_logs_stay_while_something_else_fills_the_disk(disk):

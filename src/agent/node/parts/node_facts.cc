@@ -4,6 +4,7 @@
 #include "agent/node/parts/problem_monitor.h"
 #include "drivers/fingerprint/declared_devices.h"
 #include "drivers/fingerprint/slow.h"
+#include "io/clock.h"
 #include "io/log.h"
 #include "model/agent_service.h"
 #include "model/node_shutdown.h"
@@ -46,6 +47,9 @@ Result<void> NodeFingerprinter::open(const Publisher* publisher, const NodeDns& 
         std::vector<model::NodeProblem> out = dns.problems();
         if (publisher_ != nullptr) {
             std::ranges::move(publisher_->problems(), std::back_inserter(out));
+        }
+        if (auto warning = storage_->logs().deleted().warning(io::now())) {
+            out.push_back(std::move(*warning));
         }
         if (setup_->options.agent_problems) {
             std::ranges::move(setup_->options.agent_problems(), std::back_inserter(out));

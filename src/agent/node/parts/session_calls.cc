@@ -57,6 +57,8 @@ void SessionCalls::open() {
             [this](const auto& request, const auto& send) { return serve_outputs(request, send); },
         .kept_logs = [this](const Uuid& alloc
                      ) { return needs_.storage->logs().retained_dir(alloc); },
+        .were_logs_deleted = [this](const Uuid& alloc
+                             ) { return needs_.storage->logs().deleted().contains(alloc); },
         .find_kept = [this](const protocol::CallRequest& asked
                      ) { return needs_.storage->logs().find(asked); },
         .listening = std::bind_front(&TaskUsage::listening, needs_.usage)
