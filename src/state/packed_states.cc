@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "model/allocation/instance_data.h"
 #include "model/allocation/task_event_words.h"
+#include "model/allocation/unreleased_image.h"
 
 #include <algorithm>
 #include <array>
@@ -67,7 +68,8 @@ bool is_eventful(const Map<model::TaskState>& tasks) {
                (task.state == "pending" && task.events.size() == kUsualEvents &&
                 task.events.back().type == "Waiting") ||
                std::ranges::any_of(task.events, [](const model::TaskEvent& event) {
-                   return event.type == model::kDataReplacedEvent;
+                   return event.type == model::kDataReplacedEvent ||
+                          event.driver_message.ends_with(model::kUnreleasedImagePhrase);
                });
     });
 }

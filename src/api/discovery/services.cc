@@ -7,6 +7,7 @@
 #include "api/status.h"
 #include "base/bytes.h"
 #include "state/commands/records.h"
+#include "state/queries/unreachable_allocs.h"
 #include "wire/json.h"
 
 #include <charconv>
@@ -108,8 +109,21 @@ Outcome get_service(const Request& request, const PathValues& path, const Contex
                     rows.push_back(&service);
                 }
             }
+            // The health of a system job's instance also depends on its node.
+            std::vector<state::WatchKey> nodes;
+            Index node_index;
             if (healthy) {
-                std::erase_if(rows, [](const auto* row) { return row->unhealthy; });
+                std::erase_if(rows, [&](const auto* row) {
+                    const auto alloc = c.state.alloc(row->alloc_id);
+                    if (!alloc || alloc->job().type != "system") {
+                        return row->unhealthy;
+                    }
+                    nodes.push_back(state::watch_row(TableId::Nodes, alloc->node_id()));
+                    if (const model::Node* node = c.state.node(alloc->node_id())) {
+                        node_index = std::max(node_index, node->modify_index);
+                    }
+                    return row->unhealthy || state::is_unreachable_system_alloc(c.state, *alloc);
+                });
             }
             ReadOptions given = options;
             if (choose) {
@@ -131,8 +145,9 @@ Outcome get_service(const Request& request, const PathValues& path, const Contex
                     [](std::string& out, const auto* row) { wire::append_json(out, *row); }
                 )
             );
-            look.index = waitable_index(c, TableId::Services);
-            look.keys = {watch_list(TableId::Services, ns)};
+            look.index = std::max(waitable_index(c, TableId::Services), node_index);
+            look.keys = std::move(nodes);
+            look.keys.push_back(watch_list(TableId::Services, ns));
             return look;
         }
     );

@@ -3,6 +3,7 @@
 #include "model/allocation/event_cause.h"
 #include "model/allocation/instance_data.h"
 #include "model/allocation/task_event_words.h"
+#include "model/allocation/unreleased_image.h"
 #include "server/verdicts/failure_causes.h"
 #include "server/verdicts/hints.h"
 #include "server/verdicts/template_waits.h"
@@ -267,6 +268,41 @@ std::optional<TaskObservation> replaced_data(
     return now < out.evidence.until ? std::optional(std::move(out)) : std::nullopt;
 }
 
+/// The node repeats its message before each start that falls back to the image's tag.
+std::optional<TaskObservation> replaced_image(
+    const AllocView& alloc, const std::string& name, const TaskState& task
+) {
+    int starts = 0;
+    for (auto event = task.events.rbegin(); event != task.events.rend() && starts < 2; ++event) {
+        starts += event->type == "Started" ? 1 : 0;
+        if (task.state != "running" ||
+            !event->driver_message.ends_with(model::kUnreleasedImagePhrase)) {
+            continue;
+        }
+        TaskObservation out{
+            Tasks::ImageReplaced,
+            about_task(
+                alloc,
+                name,
+                fmt::format(
+                    "node \"{}\" lacks the image that this version was deployed with, so it runs "
+                    "an image that was not released",
+                    alloc.node_name()
+                )
+            )
+        };
+        out.evidence.since = clamp_to_report_time(alloc, WallTime{event->time});
+        out.evidence.hint = {
+            "image-replaced",
+            "Load the released image on that node and restart the job, or release the current one "
+            "from the project's directory: nomad-lite deploy"
+        };
+        name_task(alloc, out.evidence);
+        return out;
+    }
+    return std::nullopt;
+}
+
 /// Returns the predecessor's failure until this allocation has run long enough to count as
 /// recovered.
 std::optional<TaskObservation> inherited_failure(
@@ -316,8 +352,9 @@ std::optional<TaskObservation> tasks_of(
                 return out;
             }
             for (const auto& seen :
-                 {task_wait(state, alloc, name, task, now), replaced_data(alloc, name, task, now)
-                 }) {
+                 {task_wait(state, alloc, name, task, now),
+                  replaced_data(alloc, name, task, now),
+                  replaced_image(alloc, name, task)}) {
                 if (seen && (!worst || seen->state > worst->state)) {
                     worst = seen;
                 }

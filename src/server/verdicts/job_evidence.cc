@@ -20,6 +20,7 @@
 #include "state/queries/attempts.h"
 #include "state/queries/items.h"
 #include "state/queries/sticky_disks.h"
+#include "state/queries/unreachable_allocs.h"
 
 #include <fmt/format.h>
 
@@ -136,7 +137,8 @@ private:
         if (alloc.server_terminal()) {
             return;
         }
-        if (status == AllocClientStatus::Unknown) {
+        if (status == AllocClientStatus::Unknown ||
+            state::is_unreachable_system_alloc(state_, alloc)) {
             away_.push_back(alloc);
             return;
         }
@@ -289,6 +291,17 @@ private:
                 };
                 away.since = WallTime{alloc.modify_time()};
                 away.alloc = alloc.id();
+                away.hint.help =
+                    "Bring the node back, or have the allocation replaced now: "
+                    "nomad-lite alloc stop{namespace} {alloc}";
+                if (state::is_unreachable_system_alloc(state_, alloc)) {
+                    away.since =
+                        WallTime{state_.node(alloc.node_id())->status_updated_at * seconds(1).ns};
+                    away.hint.help =
+                        "Bring the node back. If its machine is lost, remove it: "
+                        "nomad-lite node remove {argument}";
+                    away.hint.argument = quote_hint_argument(alloc.node_name());
+                }
                 note(Tasks::Away, alloc, std::move(away));
             }
         }

@@ -91,7 +91,7 @@ constexpr JobRule kJobRules[] = {
     {{.checks = {Checks::SomeFail}},
      {Cause::SomeChecksFail, Word::Degraded, "in {share}, {what}", "{hint}", Source::Checks}},
     {{.tasks = {Tasks::Away}},
-     {Cause::NodeAway, Word::Degraded, "{share} cannot be reached: {what}", "Bring the node back, or have the allocation replaced now: nomad-lite alloc stop{namespace} {alloc}", Source::Tasks, "alloc"}},
+     {Cause::NodeAway, Word::Degraded, "{share} cannot be reached: {what}", "{hint}", Source::Tasks, "alloc"}},
 
     // Conditions that keep the job from its desired state.
     {{.tasks = {Tasks::Blocked}},
@@ -108,6 +108,8 @@ constexpr JobRule kJobRules[] = {
      {Cause::NothingRuns, Word::Failing, "no allocations are running, and none will be rescheduled", "Run the job again, or force rescheduling: nomad-lite job eval -force-reschedule{namespace} {job}", Source::Job, "explain"}},
     {{.tasks = {Tasks::DataReplaced}},
      {Cause::DataReplaced, Word::Degraded, "{what}", "If the earlier data is needed, restore it. This status clears after a day, or when the allocation is replaced: nomad-lite alloc stop{namespace} {alloc}", Source::Tasks, "alloc"}},
+    {{.tasks = {Tasks::ImageReplaced}},
+     {Cause::DataReplaced, Word::Degraded, "{what}", "{hint}", Source::Tasks, "alloc"}},
 
     // In progress or healthy.
     {{.run = {Run::Paused}},

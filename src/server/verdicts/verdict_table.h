@@ -31,6 +31,8 @@ enum class Tasks : unsigned char {
     Waiting,
     /// The tasks started on empty or different data.
     DataReplaced,
+    /// A task runs an image that was not released, because its node lacks the pinned one.
+    ImageReplaced,
     /// Waiting for something that a user must provide, such as a secret.
     Blocked,
     /// The node is unreachable.

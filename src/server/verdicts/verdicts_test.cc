@@ -65,7 +65,7 @@ std::set<const StatusRule*> rulings_of_all_states() {
 }
 
 TEST(VerdictTable, EveryCombinationOfStatesHasAVerdictAndEveryRowIsOne) {
-    EXPECT_EQ(all_job_states().size(), 172'800U);
+    EXPECT_EQ(all_job_states().size(), 190'080U);
     const std::set<const StatusRule*> used = rulings_of_all_states();
     ASSERT_FALSE(used.contains(nullptr));
     EXPECT_EQ(used.size(), status_rule_count());
