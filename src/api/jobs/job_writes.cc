@@ -16,6 +16,7 @@
 #include "api/routes.h"
 #include "api/status.h"
 #include "api/volumes/csi_volumes.h"
+#include "api/volumes/engine_queries.h"
 #include "api/volumes/job_volumes.h"
 #include "model/answers/job_answers.h"
 #include "model/runs/submission_numbers.h"
@@ -407,9 +408,11 @@ Outcome deregister_once(
     return propose(
         command,
         context,
-        [eval_id, warning = csi_stop_warning(*job, context.state)](
-            const Context& c, const Applied& applied
-        ) -> Outcome {
+        [eval_id,
+         warning = csi_stop_warning(*job, context.state),
+         images = *purge ? pinned_images_of(context, *job) : Value::List(),
+         ns,
+         id = job->id](const Context& c, const Applied& applied) -> Outcome {
             model::JobDeregisterResponse out;
             // Of two that purge a job at the same time the log decides who did: the evaluation of
             // the other was stored without a job.
@@ -424,7 +427,18 @@ Outcome deregister_once(
             if (!warning.empty()) {
                 json.insert(json.size() - 1, ",\"Warnings\":" + json_quote(warning));
             }
-            return write_envelope(std::move(json), applied.index);
+            Response response = write_envelope(std::move(json), applied.index);
+            if (images.empty()) {
+                return response;
+            }
+            // A node that misses this keeps its tags until the next `deploy` or `system gc`.
+            return query_engines(
+                c,
+                ns,
+                id,
+                {{"NeededImages", needed_images(c)}, {"PurgedImages", images}},
+                [response](const Context&, const Value::List&) -> Outcome { return response; }
+            );
         }
     );
 }

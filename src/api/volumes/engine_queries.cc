@@ -199,6 +199,15 @@ Value::List needed_images(const Context& context) {
     return out;
 }
 
+Value::List pinned_images_of(const Context& context, const model::Job& job) {
+    std::set<std::string> pinned = pinned_image_ids(job);
+    for (const state::JobVersionRow& version : context.state.job_versions(job.namespace_, job.id)) {
+        pinned.merge(pinned_image_ids(*version.job));
+    }
+    Value::List out(pinned.begin(), pinned.end());
+    return out;
+}
+
 Outcome query_engines(
     const Context& context,
     const std::string& namespace_,

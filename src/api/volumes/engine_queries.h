@@ -19,6 +19,9 @@ using AfterEngineQuery = std::function<Outcome(const Context&, const Value::List
 /// that a revert would choose.
 Value::List needed_images(const Context& context);
 
+/// Returns the images to which the job's stored versions are pinned.
+Value::List pinned_images_of(const Context& context, const model::Job& job);
+
 /// Adds the job's name and allocations to `query`, and asks the ready nodes that support it. In a
 /// large cluster, it asks only the first few.
 Outcome query_engines(

@@ -7,6 +7,7 @@
 #include "cli/deploy/provenance.h"
 #include "cli/deploy/secrets.h"
 #include "cli/requests/wait.h"
+#include "detect/generated_file.h"
 #include "drivers/engine/options/create.h"
 
 #include <algorithm>
@@ -207,6 +208,64 @@ private:
     std::vector<Doc> nodes_;
 };
 
+/// `names` has the name in the job for each pin of the version `target`. `current_pins` are those
+/// that it is to replace.
+Result<void> check_nodes_have_images(
+    const Context& context,
+    Api& api,
+    Doc target,
+    const StringMap& names,
+    const std::set<std::string>& current_pins,
+    std::string_view advice
+) {
+    Value::List queried;
+    for (const auto& [pin, name] : names) {
+        queried.insert(queried.end(), {pin, bare_id(pin), name});
+    }
+    const std::string id = target["ID"].text();
+    NL_TRY(const Value answers, or_empty_if_rejected(ask_engines(api, id, {{"Images", queried}})));
+    NL_TRY(const Value nodes, api.find_if_allowed({"nodes"}));
+    Value::List reached = Doc(answers)["Nodes"].list();
+    std::erase_if(reached, [](Doc node) { return !node["Error"].is_null(); });
+    const bool has_reached_all = std::ranges::count_if(Doc(nodes).list(), [](Doc node) {
+                                     return node["Drivers"]["docker"]["Detected"].flag();
+                                 }) <= std::ssize(reached);
+    for (const auto& entry : names) {
+        const std::string& pin = entry.first;
+        const std::string& name = entry.second;
+        const auto has_image = [&](Doc node) {
+            return !node["Images"][pin].is_null() || !node["Images"][bare_id(pin)].is_null();
+        };
+        // The fallback of such a node is the very image that the revert is to replace.
+        const auto has_newer_image = [&](Doc node) {
+            const Doc tagged = node["Images"][name];
+            return !tagged.is_null() && current_pins.contains(tagged["ID"].text());
+        };
+        if (reached.empty() || std::ranges::any_of(reached, has_image) ||
+            (!has_reached_all && !std::ranges::all_of(reached, has_newer_image))) {
+            continue;
+        }
+        std::string problem = "no node has it any more";
+        if (pin == name) {
+            const auto pulled = ImageResolver(context, api, id, answers).pull(name);
+            if (pulled) {
+                continue;
+            }
+            problem += ", and " + pulled.error().message;
+        }
+        return failure(
+            "Version {} was deployed with the image {}{}, but {}. Nothing has changed. Load that "
+            "image again, or {}",
+            target["Version"].integer(),
+            name,
+            pin == name ? "" : " (" + pin + ")",
+            problem,
+            advice
+        );
+    }
+    return {};
+}
+
 }  // namespace
 
 Result<ImagePins> resolve_images(
@@ -271,51 +330,37 @@ Result<void> check_pinned_images_exist(const Context& context, Api& api, Doc tar
     if (names.empty() || target["Stop"].flag()) {
         return {};
     }
-    Value::List queried;
-    for (const auto& [pin, name] : names) {
-        queried.insert(queried.end(), {pin, bare_id(pin), name});
-    }
-    const std::string id = target["ID"].text();
-    NL_TRY(const Value answers, or_empty_if_rejected(ask_engines(api, id, {{"Images", queried}})));
-    NL_TRY(const Value nodes, api.find_if_allowed({"nodes"}));
-    Value::List reached = Doc(answers)["Nodes"].list();
-    std::erase_if(reached, [](Doc node) { return !node["Error"].is_null(); });
-    const bool has_reached_all = std::ranges::count_if(Doc(nodes).list(), [](Doc node) {
-                                     return node["Drivers"]["docker"]["Detected"].flag();
-                                 }) <= std::ssize(reached);
-    for (const auto& entry : names) {
-        const std::string& pin = entry.first;
-        const std::string& name = entry.second;
-        const auto has_image = [&](Doc node) {
-            return !node["Images"][pin].is_null() || !node["Images"][bare_id(pin)].is_null();
-        };
-        // The fallback of such a node is the very image that the revert is to replace.
-        const auto has_newer_image = [&](Doc node) {
-            const Doc tagged = node["Images"][name];
-            return !tagged.is_null() && current_pins.contains(tagged["ID"].text());
-        };
-        if (reached.empty() || std::ranges::any_of(reached, has_image) ||
-            (!has_reached_all && !std::ranges::all_of(reached, has_newer_image))) {
-            continue;
-        }
-        std::string problem = "no node has it any more";
-        if (pin == name) {
-            const auto pulled = ImageResolver(context, api, id, answers).pull(name);
-            if (pulled) {
-                continue;
+    return check_nodes_have_images(
+        context, api, target, names, current_pins, "build the code of that version and run `deploy`"
+    );
+}
+
+Result<void> check_released_images_exist(
+    const Context& context, Api& api, Doc version, const std::string& group
+) {
+    StringMap names;
+    for (const Doc one : version["TaskGroups"].list()) {
+        if (group.empty() ? one["Count"].integer() > 0 : one["Name"].text() == group) {
+            for (const Doc task : one["Tasks"].list()) {
+                names[pin_of_task(task)] = task["Config"]["image"].text();
             }
-            problem += ", and " + pulled.error().message;
         }
-        return failure(
-            "Version {} was deployed with the image {}{}, but {}. Nothing has changed. Load that "
-            "image again, or build the code of that version and run `deploy`",
-            target["Version"].integer(),
-            name,
-            pin == name ? "" : " (" + pin + ")",
-            problem
-        );
     }
-    return {};
+    names.erase("");
+    const auto is_digest = [](const auto& entry) { return entry.first == entry.second; };
+    if (std::ranges::any_of(names, is_digest)) {
+        // A digest that the user wrote is the node's to pull, and never stands for another image.
+        NL_TRY(const std::string source, registered_source(api, version));
+        if (!detect::read_generation_record(source)) {
+            std::erase_if(names, is_digest);
+        }
+    }
+    if (names.empty()) {
+        return {};
+    }
+    return check_nodes_have_images(
+        context, api, version, names, {}, "release the project as it is now with `deploy`"
+    );
 }
 
 void pin_images(Value& job, const ImagePins& images) {

@@ -22,5 +22,10 @@ void pin_images(Value& job, const ImagePins& images);
 /// Fails if a revert from the job's `current` version to `target` needs a pinned image that the
 /// nodes no longer have and cannot pull. A node that cannot be asked may have it.
 Result<void> check_pinned_images_exist(const Context& context, Api& api, Doc target, Doc current);
+/// Does the same before more instances of a job's `version` start: those of `group`, or of all
+/// groups if that is empty.
+Result<void> check_released_images_exist(
+    const Context& context, Api& api, Doc version, const std::string& group
+);
 
 }  // namespace nl::cli

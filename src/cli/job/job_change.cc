@@ -121,6 +121,7 @@ Result<int> run_start(Context& context, Api& api) {
     // A job stopped before anything else was kept is started as it was.
     Value::Map again = Doc(wanted == nullptr ? versions[0] : *wanted).map();
     again.insert_or_assign("Stop", false);
+    NL_TRY_VOID(check_released_images_exist(context, api, wanted == nullptr ? versions[0] : *wanted, ""));
     const Query version{{"version", Doc(wanted == nullptr ? versions[0] : *wanted)["Version"].text()}};
     NL_TRY(Value submission, api.find_if_allowed({"job", job.id, "submission"}, version));
     Value::Map request{{"Job", again}, {"Submission", std::move(submission)}};
@@ -260,6 +261,29 @@ Result<int> run_force(Context& context, Api& api) {
     return monitor_evaluation(context, api, evaluation);
 }
 
+Result<void> check_images_of_added_instances(
+    const Context& context, Api& api, const std::string& job, const std::string& group, std::int64_t count
+) {
+    NL_TRY_OR(
+        const Value history, api.find_if_allowed({"job", job, "versions"}), "Error retrieving job versions"
+    );
+    const Value::List& versions = Doc(history)["Versions"].list();
+    if (versions.empty() || Doc(versions[0])["Stop"].flag() ||
+        count <= job_group(versions[0], group)["Count"].integer()) {
+        return {};
+    }
+    // After a failed update, the added instances run the last stable version.
+    const auto stable = std::ranges::find_if(versions, [](Doc one) { return one["Stable"].flag(); });
+    NL_TRY(
+        const Value deployment,
+        stable == versions.begin() || stable == versions.end()
+            ? Value()
+            : api.find_if_allowed({"job", job, "deployment"})
+    );
+    const bool has_failed = Doc(deployment)["Status"].text() == "failed";
+    return check_released_images_exist(context, api, has_failed ? *stable : versions[0], group);
+}
+
 Result<int> run_scale(Context& context) {
     const bool grouped = context.arguments().size() == 3;
     const std::string number = context.argument(grouped ? 2 : 1);
@@ -286,6 +310,7 @@ Result<int> run_scale(Context& context) {
         }
         group = groups.begin()->first;
     }
+    NL_TRY_VOID(check_images_of_added_instances(context, *api, job.id, group, *count));
     Value::Map request{
         {"Count", *count},
         {"Target", Value::Map{{"Job", job.id}, {"Group", group}}},

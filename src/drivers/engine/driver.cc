@@ -228,6 +228,9 @@ void EngineDriver::destroy(const client::TaskId& id, Ticket ticket) {
             result = containers_.remove_of_task(id, stop_);
         }
         images_.release(id.str(), io::now());
+        if (task) {
+            images_.keep_if_unused(task->kept.image, stop_);
+        }
         task_networks_.leave(id);
         cores_.remove(core_owner(id));
         static_cast<void>(remove_bundle_tree(folder(id)));

@@ -13,6 +13,7 @@
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
+#include "model/allocation/unreleased_image.h"
 
 namespace nl::drivers {
 namespace {
@@ -115,12 +116,18 @@ Result<std::string> EngineDriver::acquire_image(
     if (uses_local && image == pin) {
         images_.keep(image, named, stop_);
     } else if (has_label && image != pin) {
+        const std::string target = "/images/" + percent_encode(image) + "/json";
+        const auto details = engine_.call("GET", target, {}, policy_.call_timeout, &stop_);
+        const bool is_unreleased =
+            images_.has_known(pin) ||
+            (details && images_.user_tag_time(*details) > WallTime{spec.job_submitted});
         notify(fmt::format(
             "This node lacks the image that this version was deployed with ({}), so the task runs "
-            "what {} is now ({})",
+            "what {} is now ({}){}",
             pin,
             named,
-            image
+            image,
+            is_unreleased ? model::kUnreleasedImagePhrase : ""
         ));
     }
     if (policy_.engine == Engine::Podman || uses_local) {

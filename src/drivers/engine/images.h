@@ -49,12 +49,20 @@ public:
     /// The image a task found again after a restart uses.
     void note_use(const std::string& image_id, const std::string& user);
     void release(const std::string& user, Instant now);
+    /// Gives a pinned image its private tag if no task uses it any more, as after `job stop`. A
+    /// prune would otherwise delete it once the user has built the next one.
+    void keep_if_unused(const std::string& image_id, const EngineCancel& stop);
+    /// Returns true if a task has started with this image on this node, as far as it remembers.
+    bool has_known(const std::string& image_id);
     /// Removes what nobody has used for the delay.
     void collect(Instant now);
 
     /// Records which of the images with a private tag the cluster's jobs need. Each entry of `needed`
     /// is an image ID. The others are spare until a task starts with them.
     void note_needed(const std::vector<std::string>& needed);
+    /// Has remove_spare() remove the private tags of these images from any store and disk, as soon
+    /// as they are spare. They belonged to a job that was purged.
+    void note_purged(const std::vector<std::string>& image_ids);
     enum class Occasion : unsigned char { Timer, Deployment, Collection };
     /// Removes the private tags of spare images, oldest first, while the engine's disk is low. The
     /// timer removes only images that their registry still has, because the disk may recover. A
@@ -92,6 +100,7 @@ private:
     /// Returns true if the image may do without its private tag for now.
     bool has_tag_in_classic_store(const std::string& image_id, const EngineCancel& stop) const;
     void update_classic_tags(const EngineCancel& stop);
+    void remove_purged(const EngineCancel& stop);
     /// Requires the lock.
     void forget_private_tag(const std::string& image_id, const std::string& tag);
     void load_tag_times();
@@ -117,6 +126,7 @@ private:
     std::map<std::string, bool> is_needed_;
     /// The spare images for which the timer has already asked a registry.
     std::set<std::string> probed_;
+    std::set<std::string> purged_;
     /// An image's last tag time, as the engine reported it before and after the private tag.
     struct TagTimes {
         WallTime before;

@@ -115,6 +115,7 @@ Result<Value> EngineInspector::answer(const Value& query) {
     Value::Map out;
     if (value_at(query, {"NeededImages"}) != nullptr) {
         images_.note_needed(text_list_at(query, {"NeededImages"}));
+        images_.note_purged(text_list_at(query, {"PurgedImages"}));
         const bool collects = flag_at(query, {"CollectImages"});
         images_.remove_spare(
             collects ? Images::Occasion::Collection : Images::Occasion::Deployment, stop_

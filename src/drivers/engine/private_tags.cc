@@ -105,6 +105,15 @@ void Images::keep(const std::string& image_id, const std::string& name, const En
         }
     }
     if (has_tag_in_classic_store(image_id, stop)) {
+        // The image is in use again, so a prune would take the user's tag and leave the private
+        // one.
+        const std::string own = repository + ":" + tag;
+        const std::scoped_lock tagging(tagging_);
+        const std::string target = "/images/" + percent_encode(own);
+        const auto image = engine_.call("GET", target + "/json", {}, kSpareImageCallTimeout, &stop);
+        if (image && list_at(*image, {"RepoTags"}).size() > 1) {
+            static_cast<void>(engine_.call("DELETE", target, {}, kSpareImageCallTimeout, &stop));
+        }
         return;
     }
     if (const auto tagged = add_private_tag(image_id, repository, tag, stop); !tagged) {
@@ -112,6 +121,36 @@ void Images::keep(const std::string& image_id, const std::string& name, const En
             "drivers", "cannot keep image {} for restarts: {}", name, tagged.error().message
         );
     }
+}
+
+void Images::keep_if_unused(const std::string& image_id, const EngineCancel& stop) {
+    std::string name;
+    {
+        const std::scoped_lock lock(mutex_);
+        if (users_.contains(image_id) || is_spare(image_id)) {
+            return;
+        }
+        name = private_tag_of(image_id);
+    }
+    if (name.empty()) {
+        return;
+    }
+    const std::size_t colon = name.rfind(':');
+    const auto tagged =
+        add_private_tag(image_id, name.substr(0, colon), name.substr(colon + 1), stop);
+    if (!tagged && tagged.error().code != ErrorCode::NotFound && !stop.cancelled()) {
+        io::log_warn(
+            "drivers",
+            "cannot keep image {} for a later start: {}",
+            image_id,
+            tagged.error().message
+        );
+    }
+}
+
+bool Images::has_known(const std::string& image_id) {
+    const std::scoped_lock lock(mutex_);
+    return ours_.contains(image_id);
 }
 
 bool Images::has_tag_in_classic_store(const std::string& image_id, const EngineCancel& stop) const {
@@ -283,7 +322,43 @@ void Images::note_needed(const std::vector<std::string>& needed) {
     }
 }
 
+void Images::note_purged(const std::vector<std::string>& image_ids) {
+    const std::scoped_lock lock(mutex_);
+    purged_.insert(image_ids.begin(), image_ids.end());
+}
+
+void Images::remove_purged(const EngineCancel& stop) {
+    StringMap tags;
+    {
+        const std::scoped_lock lock(mutex_);
+        // A task may have started with the image since, or another job may need it.
+        std::erase_if(purged_, [this](const std::string& id) {
+            return !is_needed_.contains(id) || is_needed_.at(id);
+        });
+        for (const std::string& id : purged_) {
+            if (is_spare(id)) {
+                tags[id] = private_tag_of(id);
+            }
+        }
+    }
+    for (const auto& [id, tag] : tags) {
+        const std::string target = "/images/" + percent_encode(tag);
+        const auto image = engine_.call("GET", target + "/json", {}, kSpareImageCallTimeout, &stop);
+        const bool is_absent = !image && image.error().code == ErrorCode::NotFound;
+        // The image goes with its last tag.
+        const bool may_go = image && (policy_.gc_image || list_at(*image, {"RepoTags"}).size() > 1);
+        // The lock keeps a task from starting with the image while it is being removed.
+        const std::scoped_lock lock(mutex_);
+        if (is_spare(id) &&
+            (is_absent ||
+             (may_go && engine_.call("DELETE", target, {}, kSpareImageCallTimeout, &stop)))) {
+            forget_private_tag(id, tag);
+        }
+    }
+}
+
 void Images::remove_spare(Occasion occasion, const EngineCancel& stop) {
+    remove_purged(stop);
     const bool is_requested = occasion == Occasion::Collection;
     const bool is_timer = occasion == Occasion::Timer;
     std::vector<SpareImage> spares;

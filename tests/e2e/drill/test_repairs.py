@@ -344,10 +344,3 @@ def test_a_revert_after_a_prune_serves_its_own_image(seed, tmp_path):
         before = serving()
         assert "no node has it any more" in host.run(BINARY, "job", "revert", "shop", "1", code=1).stderr
         assert serving() == before
-        if "NL_DRILL_SEEDS" in os.environ and not has_containerd_store:
-            host.run(BINARY, "job", "stop", "shop")
-            until("the containers to go", lambda: not host.docker("ps", "-aqf", "name=^web-"))
-            host.docker("image", "prune", "-af")
-            host.make_image(IMAGE, "fallback")
-            must_serve("fallback", ("job", "start", "shop"))
-            assert "lacks the image that this version was deployed with" in json.dumps(site.server.api("/v1/job/shop/allocations"))
