@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/strings.h"
+#include "cli/deploy/compose_choice.h"
 #include "cli/deploy/deploy_output.h"
 #include "cli/deploy/docker_resolver.h"
 #include "cli/deploy/edited_job_file.h"
@@ -245,19 +246,20 @@ Result<release::InputFacts> gather_input_facts(
     return out;
 }
 
-/// `options` are those of the existing job file, unless the file is new.
+/// `options` are those of the existing job file if `has_compose_file` is set. `registered` is null
+/// unless the job is a Compose project.
 release::LayoutFacts gather_layout_facts(
     const Context& context,
     const std::string& directory,
     const detect::DeployOptions& options,
-    bool is_new_file,
+    bool has_compose_file,
     Doc registered
 ) {
     release::LayoutFacts out{
         .is_spread_given = context.flags().given("spread"),
         .has_private_network = options.has_private_network
     };
-    if (!is_new_file) {
+    if (has_compose_file) {
         out.file_separates = options.separates_services;
     }
     if (!registered.is_null()) {
@@ -278,6 +280,7 @@ Result<void> convert_with_layout(
     const std::string& directory,
     const std::string& name,
     const release::Layout& layout,
+    bool is_new_project,
     detect::DeployOptions& options,
     ComposeProject& project
 ) {
@@ -285,7 +288,7 @@ Result<void> convert_with_layout(
     project.lacks_docker_resolver = layout.lacks_docker_resolver;
     std::string note = layout.note;
     auto converted = run_conversion(context, directory, name, options, project);
-    if (!converted && options.separates_services && project.registered.is_null()) {
+    if (!converted && options.separates_services && is_new_project) {
         const std::string obstacle = converted.error().message;
         note = obstacle.substr(0, obstacle.rfind(';')) + ", so an update restarts all of them";
         options.separates_services = false;
@@ -392,10 +395,15 @@ Result<void> convert_compose_project(
     NL_TRY(
         options.mounted_checkout, find_mounted_checkout(api, directory, options, project.registered)
     );
+    // A job that ran only the Dockerfile has no layout to keep.
+    NL_TRY(const std::string source, registered_source(api, project.registered));
+    const Doc running = may_be_compose_job_file(source) ? Doc(project.registered) : Doc();
+    const bool has_compose_file = !is_new_file && may_be_compose_job_file(earlier);
     const release::Layout layout = release::plan_layout(
-        gather_layout_facts(context, directory, options, is_new_file, project.registered)
+        gather_layout_facts(context, directory, options, has_compose_file, running)
     );
-    const auto converted = convert_with_layout(context, directory, name, layout, options, project);
+    const auto converted =
+        convert_with_layout(context, directory, name, layout, running.is_null(), options, project);
     if (is_deployed) {
         NL_TRY(
             const release::InputFacts inputs,

@@ -119,7 +119,13 @@ public:
         NL_TRY_VOID(check_mounts_outlive_push(context_, directory_, planned));
         const compose::Import* converted = project() != nullptr ? &project()->result : nullptr;
         VersionSubmitter submitter(context_, api_, source_.file(), id_, before_, converted);
-        return finish(deploy(draft, submitter), submitter);
+        const int code = finish(deploy(draft, submitter), submitter);
+        if (const GeneratedProject* generated = source_.generated();
+            generated != nullptr && !generated->final_warning.empty() &&
+            submitter.is_registered()) {
+            context_.ui().warn(generated->final_warning);
+        }
+        return code;
     }
 
 private:

@@ -2,6 +2,7 @@
 
 #include "base/strings.h"
 #include "cli/deploy/address.h"
+#include "cli/deploy/compose_choice.h"
 #include "cli/deploy/databases.h"
 #include "cli/deploy/edited_job_file.h"
 #include "cli/deploy/job_images.h"
@@ -289,6 +290,7 @@ Result<GeneratedProject> generate_project(
         // The cluster's settings are read only once, so fail now rather than omit them.
         NL_TRY_VOID_OR(api.get({"status", "leader"}), "cannot reach the cluster");
     }
+    NL_TRY(out.final_warning, choose_compose_or_dockerfile(context, api, directory, options));
     NL_TRY(options.domain, unless_printing(context, publishing_domain(api)));
     NL_TRY(
         options.has_private_network, unless_printing(context, has_private_network(context, api))

@@ -25,6 +25,8 @@ struct GeneratedProject {
     bool is_new{true};
     /// True if the job file or the Dockerfile differs from the one in the directory.
     bool is_changed{true};
+    /// The command prints this last, unless it is empty.
+    std::string final_warning{};
 };
 
 /// Generates the files without writing them. `path` is empty unless -file is set.

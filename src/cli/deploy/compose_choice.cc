@@ -1,0 +1,111 @@
+#include "cli/deploy/compose_choice.h"
+
+#include "base/strings.h"
+#include "cli/deploy/job_images.h"
+#include "cli/deploy/project_files.h"
+#include "cli/deploy/provenance.h"
+#include "detect/generated_file.h"
+#include "expr/capture_adapter.h"
+
+#include <algorithm>
+#include <filesystem>
+
+namespace nl::cli {
+namespace {
+
+constexpr int kComposeQuestionsMax = 5;
+
+bool has_chosen_kind(const Context& context, const detect::DeployOptions& options) {
+    return options.compose || context.flags().given("compose") || !options.dockerfile.empty() ||
+           !options.static_root.empty() || !options.command.empty() || !options.schedule.empty() ||
+           options.has_image || !options.volumes.empty() || !options.databases.empty() ||
+           options.release;
+}
+
+bool builds_dockerfile(
+    const compose::Import& project, const std::string& directory, const std::string& dockerfile
+) {
+    const std::filesystem::path base(directory);
+    return std::ranges::any_of(project.builds, [&](const compose::Build& build) {
+        return !build.is_remote && build.inline_dockerfile.empty() &&
+               strings::clean_path((base / build.dockerfile).string()) ==
+                   strings::clean_path((base / dockerfile).string());
+    });
+}
+
+Result<bool> ask_for_compose(
+    const Context& context, const std::string& file, const std::string& dockerfile
+) {
+    context.ui().warn(fmt::format("{} builds this directory's {}.", file, dockerfile));
+    for (int i = 0; i < kComposeQuestionsMax; ++i) {
+        context.env().err(fmt::format(
+            "Deploy the whole Compose project (y), or only the {} (n)? [Y/n] ", dockerfile
+        ));
+        const auto line = context.env().read_line();
+        if (!line) {
+            break;
+        }
+        if (expr::contains_match(*line, R"((?i)\A\s*(y|yes|c|compose)?\s*\z)")) {
+            return true;
+        }
+        if (expr::contains_match(*line, R"((?i)\A\s*(n|no|d|dockerfile)\s*\z)")) {
+            return false;
+        }
+    }
+    return failure(
+        "nothing was deployed: pass -compose for {}, or -compose=false for only the {}",
+        file,
+        dockerfile
+    );
+}
+
+}  // namespace
+
+bool may_be_compose_job_file(const std::string& text) {
+    const auto record = detect::read_generation_record(text);
+    return !record || record->options.compose || record->options.known_kind.empty() ||
+           record->options.known_kind ==
+               detect::kind_of({.kind = detect::Application::Kind::Compose});
+}
+
+Result<std::string> choose_compose_or_dockerfile(
+    const Context& context, Api& api, const std::string& directory, detect::DeployOptions& options
+) {
+    const detect::SourceTree tree = source_tree_of(directory);
+    const std::string file = detect::compose_file_in(tree);
+    const std::string dockerfile = detect::dockerfile_in(tree);
+    if (file.empty() || dockerfile.empty() || has_chosen_kind(context, options)) {
+        return "";
+    }
+    // A project may not convert before it has its env file, or -port.
+    const auto project = import_for_deploy(context, directory, {.name = context.text("name")});
+    if (project ? !builds_dockerfile(*project, directory, dockerfile)
+                : !expr::contains_match(
+                      tree.text(file),
+                      R"(^[^#\n]*\b(build|context)["']?\s*:\s*["']?\./?["']?\s*([,}#]|$))"
+                  )) {
+        return "";
+    }
+    for (const std::string& name : {options.name, project ? project->name : options.name}) {
+        NL_TRY(const Value job, unless_printing(context, api.find({"job", name})));
+        if (!job.is_null()) {
+            NL_TRY(const std::string source, registered_source(api, job));
+            options.compose =
+                detect::read_generation_record(source) && may_be_compose_job_file(source);
+            return "";
+        }
+    }
+    if (context.env().in_is_terminal && context.env().err_is_terminal && !context.on("output")) {
+        NL_TRY(options.compose, ask_for_compose(context, file, dockerfile));
+        return "";
+    }
+    return fmt::format(
+        "Only the {} was deployed, without the other services, volumes and variables of {}. For "
+        "the whole project, run: {} deploy -compose",
+        dockerfile,
+        file,
+        context.program()
+    );
+}
+
+}  // namespace nl::cli
