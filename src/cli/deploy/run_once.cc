@@ -6,6 +6,7 @@
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/release_facts.h"
 #include "cli/deploy/service_additions.h"
+#include "cli/deploy/task_input.h"
 #include "cli/follow/failure.h"
 #include "cli/follow/log_relay.h"
 #include "cli/requests/wait.h"
@@ -25,6 +26,8 @@ constexpr Duration kOneOffPlacementTimeout = seconds(30);
 constexpr Duration kOneOffStartTimeout = seconds(900);
 /// Allows time for a leader election.
 constexpr Duration kOneOffServerTimeout = seconds(60);
+/// A command that has ended by itself also rejects its input, and the servers learn of that later.
+constexpr Duration kOneOffExitReportedWithin = seconds(5);
 
 struct GroupTask {
     Doc group;
@@ -324,6 +327,8 @@ public:
           output_(std::move(output)) {}
 
     const std::string& id() const { return id_; }
+    /// Call before run().
+    void pass_standard_input() { has_input_to_send_ = true; }
 
     /// Returns the command's exit code.
     Result<int> run(Doc parent, const GroupTask& source, const std::vector<std::string>& argv) {
@@ -336,6 +341,9 @@ public:
         NL_TRY(const std::string network, join_tasks_network(parent["ID"].text(), source));
         Value job = one_off_job(parent, source, id_, node_, network, argv);
         NL_TRY_VOID(drop_unavailable_gpu(context_, api_, parent, source.task, job));
+        if (has_input_to_send_) {
+            open_task_input(*mutable_tasks(job).at(0));
+        }
         NL_TRY_VOID_OR(
             api_.put({"jobs"}, {{"parent", parent["ID"].text()}}, Value::Map{{"Job", job}}),
             "failed to register the job {}",
@@ -359,13 +367,36 @@ public:
                 id_
             );
             NL_TRY(const auto code, poll(Doc(allocs).at(0), wait.elapsed()));
+            if (code && *code == 0 && input_failure_ && input_failure_->is_partial) {
+                return failure(
+                    "the command may have got only a part of its input: {}", input_failure_->reason
+                );
+            }
             if (code) {
                 return *code;
             }
+            NL_TRY_VOID(follow_input(Doc(allocs).at(0), source.task));
         }
     }
 
 private:
+    /// Blocks while the running command reads its input.
+    Result<void> follow_input(Doc alloc, Doc task) {
+        if (alloc["ClientStatus"].text() != "running") {
+            return {};
+        }
+        if (std::exchange(has_input_to_send_, false)) {
+            input_failure_ = send_task_input(context_, api_, alloc["ID"].text(), task);
+            input_ended_at_ = context_.env().now();
+        }
+        if (input_failure_ && context_.env().now() - input_ended_at_ >= kOneOffExitReportedWithin) {
+            return cancel(
+                "cannot pass standard input to the command (" + input_failure_->reason + ")"
+            );
+        }
+        return {};
+    }
+
     /// Tasks with network_mode "tasks" reach each other only on their allocation's network. Selects
     /// the node of a running one and returns that network's name; empty if there is none.
     Result<std::string> join_tasks_network(const std::string& job, const GroupTask& source) {
@@ -456,6 +487,9 @@ private:
     /// The node on which the command must run; empty if any node will do.
     std::string node_;
     std::optional<LogRelay> relay_;
+    bool has_input_to_send_{};
+    std::optional<InputFailure> input_failure_;
+    WallTime input_ended_at_;
 };
 
 std::vector<std::string> one_off_argv(const GroupTask& source, const std::string& line) {
@@ -467,6 +501,10 @@ std::vector<std::string> one_off_argv(const GroupTask& source, const std::string
 }
 
 Result<int> run_job_once(Context& context, Api& api) {
+    const bool may_lose_input = !context.flags().given("i");
+    if (may_lose_input) {
+        NL_TRY_VOID(check_no_input_file(context));
+    }
     NL_TRY_OR(
         const Value job,
         api.get({"job", context.argument(0)}),
@@ -484,7 +522,15 @@ Result<int> run_job_once(Context& context, Api& api) {
     }
     OneOffRun run(context, api, context.argument(0) + "/run-", context.env().out);
     print_progress(context, fmt::format("Running as the job {}.", run.id()));
-    return run.run(job, source, argv);
+    if (context.on("i")) {
+        run.pass_standard_input();
+    }
+    NL_TRY(const int code, run.run(job, source, argv));
+    // By now, even a slow writer has begun.
+    if (may_lose_input) {
+        warn_of_piped_input(context);
+    }
+    return code;
 }
 
 }  // namespace
@@ -531,10 +577,13 @@ void add_job_run_once_commands(Registry& registry) {
             "volumes of one\n"
             "of the job's tasks. The job may be stopped or failing. The command's output and exit "
             "code are\n"
-            "passed through, but it has no input. A single argument may be a shell command line.\n"
+            "passed through, and with -i its input too. A single argument may be a shell command "
+            "line.\n"
             "If you interrupt this command, the task continues until you stop its job."
         )
         .example("job run-once shop python manage.py migrate")
+        .example("job run-once -i -task db shop psql -h db -U postgres < dump.sql")
+        .bool_flag("i", "Pass standard input to the command.")
         .text_flag("task", "The task to copy. Defaults to the job's first main task.");
 }
 

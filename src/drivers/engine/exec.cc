@@ -2,6 +2,7 @@
 
 #include "base/value_access.h"
 #include "drivers/processes/exec_input.h"
+#include "model/task_input.h"
 #include "wire/value_json.h"
 
 #include <fcntl.h>
@@ -165,7 +166,9 @@ private:
             told = !stopping_;
         }
         Result<std::int64_t> code = fail(ErrorCode::Cancelled, "the command was cancelled");
-        if (told) {
+        if (told && id_.empty()) {
+            code = 0;
+        } else if (told) {
             const auto about = engine_.call("GET", "/exec/" + id_ + "/json", {}, kExecCallTimeout);
             const Value::Map* map = about ? about->as_map() : nullptr;
             const auto at = map != nullptr ? map->find("ExitCode") : Value::Map::const_iterator{};
@@ -181,6 +184,7 @@ private:
     }
 
     EngineClient engine_;
+    /// Empty if the stream is the container's own standard input.
     std::string id_;
     bool tty_;
     std::shared_ptr<TlsRelay> relay_;
@@ -206,6 +210,16 @@ Result<std::unique_ptr<client::ExecProcess>> start_engine_exec(
 ) {
     if (spec.command.empty()) {
         return fail(ErrorCode::InvalidArgument, "a command is required");
+    }
+    if (spec.command.front() == model::kTaskInputCommand) {
+        NL_TRY(
+            EngineStream input,
+            engine.hijack(
+                {.method = "POST", .target = "/containers/" + container + "/attach?stream=1&stdin=1"},
+                kExecCallTimeout
+            )
+        );
+        return std::make_unique<EngineExec>(engine, "", false, std::move(input), std::move(handlers));
     }
     Value::List command;
     for (const std::string& word : spec.command) {

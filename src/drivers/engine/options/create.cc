@@ -8,6 +8,7 @@
 #include "drivers/engine/options/task_config.h"
 #include "drivers/oci/capabilities.h"
 #include "io/files.h"
+#include "model/task_input.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -326,6 +327,9 @@ Result<void> add_process(const client::TaskSpec& task, const ContainerConfig& c,
     }
     body["Tty"] = c.tty;
     body["OpenStdin"] = c.interactive;
+    if (c.interactive && c.labels.contains(model::kInputOnceLabel)) {
+        body["StdinOnce"] = true;
+    }
     return {};
 }
 

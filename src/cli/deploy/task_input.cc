@@ -1,0 +1,114 @@
+#include "cli/deploy/task_input.h"
+
+#include "cli/alloc/exec_session.h"
+#include "cli/deploy/engine_query.h"
+#include "model/task_input.h"
+
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+namespace nl::cli {
+namespace {
+
+/// Only Docker can connect to a task's standard input. Elsewhere, both sides make the same FIFO.
+constexpr const char* kMakeInputFifo =
+    R"(f="$NOMAD_TASK_DIR/.stdin"; mkfifo -m 600 "$f" 2>/dev/null; [ -p "$f" ] || exit 127; )";
+/// The exit codes of a program that could not be run.
+constexpr int kNotExecutable = 126;
+constexpr int kNotFound = 127;
+
+bool is_docker_task(Doc task) {
+    return task["Driver"].text() == "docker";
+}
+
+}  // namespace
+
+Result<void> check_no_input_file(const Context& context) {
+    struct stat input{};
+    if (::fstat(STDIN_FILENO, &input) != 0 || !S_ISREG(input.st_mode) || input.st_size == 0 ||
+        ::lseek(STDIN_FILENO, 0, SEEK_CUR) != 0) {
+        return {};
+    }
+    return failure(
+        "standard input is a file, but the command would not get it, so nothing was run: pass it "
+        "on with `{} job run-once -i`, or ignore it with -i=false",
+        context.program()
+    );
+}
+
+void warn_of_piped_input(const Context& context) {
+    struct stat input{};
+    int waiting = 0;
+    if (::fstat(STDIN_FILENO, &input) == 0 &&
+        (S_ISFIFO(input.st_mode) || S_ISSOCK(input.st_mode)) &&
+        ::ioctl(STDIN_FILENO, FIONREAD, &waiting) == 0 && waiting > 0) {
+        context.ui().warn(
+            "The command did not get the data on standard input. Use -i to pass it on, or -i=false "
+            "to hide this warning."
+        );
+    }
+}
+
+void open_task_input(Value& task) {
+    const Value source = task;
+    Value::Map& config = member_object(task, "Config");
+    if (is_docker_task(source)) {
+        Value::Map labels = driver_map_option(source, "labels");
+        labels[model::kInputOnceLabel] = "true";
+        config["labels"] = Value::List(1, Value(std::move(labels)));
+        config["interactive"] = true;
+        // A terminal would change the data, and would not pass its end on.
+        config.erase("tty");
+        return;
+    }
+    Value::List arguments{
+        "-c",
+        std::string(kMakeInputFifo) + R"(exec "$@" < "$f")",
+        "sh",
+        Doc(source)["Config"]["command"].text()
+    };
+    const Value::List& own = Doc(source)["Config"]["args"].list();
+    arguments.insert(arguments.end(), own.begin(), own.end());
+    config["command"] = "/bin/sh";
+    config["args"] = std::move(arguments);
+}
+
+std::optional<InputFailure> send_task_input(
+    const Context& context, const Api& api, const std::string& alloc, Doc task
+) {
+    const Value::List command =
+        is_docker_task(task)
+            ? Value::List(1, Value(model::kTaskInputCommand))
+            : Value::List{"/bin/sh", "-c", std::string(kMakeInputFifo) + R"(exec cat > "$f")"};
+    bool has_read = false;
+    TerminalAccess input = system_terminal();
+    input.read_available = [&has_read, read = input.read_available] {
+        auto bytes = read();
+        has_read = has_read || (bytes && !bytes->empty());
+        return bytes;
+    };
+    const auto code = run_exec_session(
+        context,
+        input,
+        api_path({"client", "allocation", alloc, "exec"}),
+        {{"task", task["Name"].text()},
+         {"namespace", api.settings().namespace_},
+         {"tty", "false"},
+         {"command", write_json(command, JsonStyle::Compact)}},
+        {}
+    );
+    if (!code) {
+        return InputFailure{code.error().message, has_read};
+    }
+    // Any other code means that the command has stopped reading, which is its own decision.
+    if (*code == kNotExecutable || *code == kNotFound) {
+        return InputFailure{
+            is_docker_task(task) ? "the node is too old for -i"
+                                 : "the task lacks /bin/sh, mkfifo or cat"
+        };
+    }
+    return std::nullopt;
+}
+
+}  // namespace nl::cli

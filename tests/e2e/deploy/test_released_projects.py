@@ -1,0 +1,111 @@
+"""A project keeps its kind and its released images, and a one-off command gets its input. Docker uses the classic image store."""
+
+import json
+import os
+import pty
+import subprocess
+
+import pytest
+from compose_site import docker_site
+from deploy_support import write
+from harness import BINARY, DEADLINE, Cluster, until
+
+IMAGE = "registry.invalid/app:1"
+
+
+@pytest.fixture(scope="module")
+def world():
+    with docker_site("a") as (site, (host,)):
+        yield site.server, host
+
+
+def test_a_start_runs_the_released_image_or_fails_and_a_purge_frees_it(world, tmp_path):
+    def stop():
+        server.cli("job", "stop", "shop")
+        until("the containers to go", lambda: not host.docker("ps", "-aq"))
+
+    def page():
+        return host.inside(host.docker("ps", "-qf", "name=^web-").strip(), "cat /www/index.html")
+
+    def tags():
+        return host.docker("images", "--format", "{{.Repository}}:{{.Tag}}")
+
+    server, host = world
+    project = write(tmp_path / "shop", {"compose.yaml": json.dumps({"services": {"web": {"image": IMAGE, "restart": "always"}}})})
+    host.make_image(IMAGE, "released")
+    host.deploy(project)
+    stop()
+    until("the private tag", lambda: "nomad-lite.invalid" in tags())
+    host.make_image(IMAGE, "unreleased")
+    host.docker("system", "prune", "-f")
+    server.cli("job", "start", "shop")
+    assert page() == "released"
+
+    dump = "".join(f"row {number}\n" for number in range(50_000))
+    assert host.run(BINARY, "job", "run-once", "-i", "shop", "busybox", "wc", "-l", given=dump.encode()).stdout.strip() == "50000"
+
+    stop()
+    host.docker("image", "prune", "-af")
+    host.make_image(IMAGE, "unreleased")
+    stopped = server.api("/v1/job/shop")
+    refused = host.run(BINARY, "job", "start", "shop", code=1).stderr
+    assert "no node has it any more" in refused and "`deploy`" in refused
+    assert server.api("/v1/job/shop")["JobModifyIndex"] == stopped["JobModifyIndex"]
+
+    # The API does not check, so the node falls back to the tag, as it does for a reschedule.
+    server.api("/v1/jobs", "PUT", {"Job": stopped | {"Stop": False}})
+    until("the deployment", lambda: server.api("/v1/job/shop")["Stable"])
+    assert page() == "unreleased" and server.api("/v1/job/shop/verdict")["Cause"] == "image-replaced"
+    assert "`deploy`" in host.run(BINARY, "job", "scale", "shop", "web", "2", code=1).stderr
+
+    host.deploy(project)
+    until("the verdict", lambda: not server.api("/v1/job/shop/verdict")["Problem"])
+    stop()
+    until("the private tag", lambda: "nomad-lite.invalid" in tags())
+    server.cli("job", "stop", "-purge", "shop")
+    assert "nomad-lite.invalid" not in tags() and IMAGE in tags()
+
+
+def test_the_first_deployment_chooses_between_a_dockerfile_and_its_compose_file(world, tmp_path):
+    def groups(job):
+        return sorted(group["Name"] for group in server.api(f"/v1/job/{job}")["TaskGroups"])
+
+    def project(name):
+        services = {"web": {"build": ".", "restart": "always"}, "db": {"image": IMAGE, "restart": "always"}}
+        return write(tmp_path / name, {"compose.yaml": json.dumps({"services": services}), "Dockerfile": f"FROM {IMAGE}\nLABEL project={name}\n"})
+
+    server, host = world
+    host.make_image(IMAGE, "base")
+    blog = project("blog")
+    assert "deploy -compose" in host.deploy(blog, "-port", "0").stderr.splitlines()[-1]
+    host.deploy(blog, "-compose")
+    assert groups("blog") == ["db", "web"]
+    # As in a fresh checkout, only the cluster knows the job's kind.
+    (blog / "blog.nomad.hcl").unlink()
+    assert "-compose" not in host.deploy(blog).stderr and groups("blog") == ["db", "web"]
+
+    keyboard, terminal = pty.openpty()
+    os.write(keyboard, b"what?\ny\n")
+    words = [*server.before, BINARY, "deploy", str(project("wiki"))]
+    assert subprocess.run(words, env=server.environment, stdin=terminal, stderr=terminal, timeout=3 * DEADLINE, check=False).returncode == 0
+    assert b"[Y/n]" in os.read(keyboard, 1 << 16) and groups("wiki") == ["db", "web"]
+
+
+def test_a_one_off_command_does_not_drop_its_input(tmp_path):
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        task = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sleep", "args": ["600"]}}
+        agent.api().put("/v1/jobs", {"Job": {"ID": "db", "TaskGroups": [{"Name": "g", "Count": 0, "Tasks": [task]}]}})
+        (dump := tmp_path / "dump").write_text("row\n" * 300_000)
+        with dump.open("rb", buffering=0) as rows:
+            refused = agent.cli("job", "run-once", "db", "true", stdin=rows, check=False)
+            assert refused.returncode == 1 and "run-once -i" in refused.stderr and len(agent.api().get("/v1/jobs")) == 1
+            done = agent.cli("job", "run-once", "-i", "db", "wc -l; exit 3", stdin=rows, check=False)
+            assert (done.returncode, done.stdout.strip()) == (3, "300000"), done.stderr
+            rows.seek(0)
+            assert agent.cli("job", "run-once", "-i", "db", "head", "-n", "1", stdin=rows).stdout == "row\n"
+            # A shell loop has read the first line of its list.
+            rows.seek(4)
+            assert "standard input" not in agent.cli("job", "run-once", "db", "true", stdin=rows).stderr and rows.tell() == 4
+        assert "standard input" in agent.cli("job", "run-once", "db", "true", input="row\n").stderr.splitlines()[-1]
+        assert "standard input" not in agent.cli("job", "run-once", "db", "true", input="").stderr
