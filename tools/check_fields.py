@@ -134,7 +134,7 @@ def main() -> int:
     for finding in found:
         print(finding)
     if found:
-        print("Correct the name. If it is right, or is no field, add it to OTHER_SOURCES in tools/check_fields.py.")
+        print("Correct the name. If it is right, or is not a field, add it to OTHER_SOURCES in tools/check_fields.py.")
     return 1 if found else 0
 
 

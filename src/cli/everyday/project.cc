@@ -36,7 +36,7 @@ Result<std::string> choose_project_file(const Context& context) {
     if (has_flag && context.flags().given("file")) {
         return context.text("file");
     }
-    // A directory that cannot be listed is no project.
+    // A directory that cannot be listed is not a project.
     const std::vector<std::string> names = job_files_in(".").value_or(std::vector<std::string>());
     if (names.size() > 1) {
         return failure(

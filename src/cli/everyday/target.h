@@ -74,7 +74,7 @@ Result<void> announce_change(
 /// Call it before a read. It warns if the user may mean the branch's preview instead.
 void mention_preview(const Context& context, Api& api, const CommandTarget& target);
 
-/// Returns the error for a word that is no service of the job. It lists the names.
+/// Returns the error for a word that is not a service of the job. It lists the names.
 std::unexpected<Error> unknown_service(Doc job, const std::string& name);
 
 /// Says how to stop only that service.

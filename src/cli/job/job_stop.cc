@@ -99,7 +99,7 @@ Result<int> stop_one(Context& context, Api& api, const std::string& typed) {
 }
 
 /// `job logs` and `job scale` take a group after the job, so users expect that here too. Returns the
-/// exit code if a later argument is no job, but a service of the first one or a mistyped flag.
+/// exit code if a later argument is not a job, but a service of the first one or a mistyped flag.
 Result<std::optional<int>> refuse_misread_arguments(Context& context, Api& api) {
     const std::vector<std::string>& words = context.arguments();
     if (words.size() < 2) {
@@ -130,7 +130,7 @@ Result<std::optional<int>> refuse_misread_arguments(Context& context, Api& api) 
             return report_unknown_flag(context, *word);
         }
         return failure(
-            "Nothing was stopped: \"{}\" is no job, but a part of job \"{}\", and this command "
+            "Nothing was stopped: \"{}\" is not a job, but a part of job \"{}\", and this command "
             "stops whole jobs.\n{}",
             *word,
             Doc(first)["ID"].text(),

@@ -600,8 +600,8 @@ void add_job_submit_commands(Registry& registry) {
         )
         .list_flag(
             "env",
-            "A variable for the command, as NAME=VALUE or as the NAME of one of yours. Whoever may "
-            "read the job can see it."
+            "A variable for the command, as NAME=VALUE or as the NAME of one of yours. Users who "
+            "may read the job can see it."
         )
         .text_flag(
             "memory", "The memory limit of each item, such as 4G. Defaults to 300M without -here."

@@ -167,7 +167,7 @@ constexpr auto kOtherToolWords = std::to_array<OtherToolWord>({
     {"",
      "auth|auth login|context|config use-context|tokens|orgs",
      "To log in to a cluster: nomad-lite login INVITATION\n"
-     "To give somebody access: nomad-lite user invite NAME"},
+     "To give a user access: nomad-lite user invite NAME"},
     {"", "whoami|auth whoami", "To show your token: nomad-lite acl token self"},
     {"",
      "help|docs|man|options",
@@ -315,6 +315,9 @@ constexpr auto kOtherToolWords = std::to_array<OtherToolWord>({
      "leave it out. Only `deploy` reads the Compose files, and it remembers these flags."},
 
     // Flags of GNU parallel, pueue, Slurm and `docker run`.
+    {"job submit",
+     ":::|::::",
+     "use -here -each 'PATTERN' or -here -each-line FILE, before the command"},
     {"job submit", "j|jobs|P|max-procs|parallel", "use -max-parallel N"},
     {"job submit",
      "a|arg-file|array",
@@ -363,8 +366,8 @@ constexpr auto kOtherToolWords = std::to_array<OtherToolWord>({
      "transfer|transferfile|tf|trc|basefile|bf|return|cleanup",
      "use -upload DIRECTORY and -collect 'PATTERN'"},
     {"job submit", "mem|m|memfree|memsuspend|mem-per-cpu", "use -memory SIZE, such as -memory 4G"},
-    {"job submit", "c|cpu|cores|cpus-per-task|ntasks|load|nice", "use -cpus N"},
-    {"job submit", "G|gpu|gres|gpus-per-task|gpus-per-node", "use -gpus N"},
+    {"job submit", "c|cores|cpus-per-task|ntasks|load|nice", "use -cpus N"},
+    {"job submit", "G|gres|gpus-per-task|gpus-per-node", "use -gpus N"},
     {"job submit",
      "d|dependency|depends-on",
      "use -after ID, or -after-any ID. Without -wait, the command returns at once."},

@@ -297,6 +297,17 @@ int report_flag_error(
         const bool is_sentence = advice == advice_for_word(command.path, kWrongArguments);
         lines += fmt::format("\n{}{}", is_sentence ? "" : "For -" + name + ": ", fill(advice));
     }
+    // Otherwise the next attempt would pass GNU parallel's inputs to the command.
+    const auto separator = std::ranges::find_if(words, [&](const std::string& word) {
+        return word.starts_with(':') && !advice_for_word(command.path, word).empty();
+    });
+    if (separator != words.end() && line_count < kAdviceLinesMax) {
+        lines += fmt::format(
+            "\nFor the inputs after \"{}\": {}",
+            *separator,
+            advice_for_word(command.path, *separator)
+        );
+    }
     print_usage_line(context);
     return context.usage_error(error + lines);
 }

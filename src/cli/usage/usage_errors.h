@@ -12,8 +12,8 @@ namespace nl::cli {
 
 inline constexpr std::size_t kUsageErrorLinesMax = 8;
 
-/// Returns the message for `rest`, whose first word is no subcommand of the group `path`. The path
-/// is empty at the top level.
+/// Returns the message for `rest`, whose first word is not a subcommand of the group `path`. The
+/// path is empty at the top level.
 std::string unknown_command_message(
     const Registry& registry,
     const Environment& environment,

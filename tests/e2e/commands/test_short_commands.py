@@ -220,7 +220,7 @@ def test_flags_may_follow_the_arguments(shop):
     ("secrets set A=b", "var set nomad/jobs/shop"), ("rollout undo", "nomad-lite rollback"), ("volume ls", "volume status"), ("var ls", "var list"),
     ("job exec web sh", 'mean "exec"'), ("dispatch x", "job dispatch"), ("sbatch run.sh", "slurm sbatch run.sh"), ("gzip ::: a b", "-each"),
     ("submit -j4 --joblog log --bar gzip", "-max-parallel"), ("submit -here -a list gzip", "-each-line"),
-    ("submit -o out.txt gzip", "-stdout"), ("job wait fit-1", "submit -attach"), ("log 3", "logs 3"),
+    ("submit -j 2 gzip ::: a", "-each 'PATTERN'"), ("submit -o out.txt gzip", "-stdout"), ("job wait fit-1", "submit -attach"), ("log 3", "logs 3"),
 ])
 def test_another_tool_s_command_names_ours(shop, typed, advice):
     assert advice in shop.refused(*typed.split())

@@ -294,7 +294,7 @@ def test_a_volume_that_was_deleted_while_its_node_was_away_does_not_block_its_na
 
 
 @needs_exec
-def test_creation_avoids_a_drained_node_and_deletion_takes_no_name(cluster):
+def test_creation_avoids_a_drained_node_and_deletion_by_name_asks_first(cluster):
     server = cluster.servers[0]
     create(server, "first", "client2")
     server.cli("node", "drain", "-enable", "-yes", node_id(server, "client1"))
@@ -303,7 +303,8 @@ def test_creation_avoids_a_drained_node_and_deletion_takes_no_name(cluster):
     prefix = volume(server, "first")["ID"][:4]
     create(server, prefix)
     assert volume(server, prefix)["NodeID"] == node_id(server, "client2")
-    assert "is a name" in server.cli("volume", "delete", "-type", "host", prefix, check=False).stderr
+    asked = server.cli("volume", "delete", "-type", "host", prefix, check=False, input="n\n")
+    assert asked.returncode == 1 and volume(server, prefix)["ID"] in asked.stdout
     assert server.cli("volume", "delete", "-type", "host", prefix[:2], check=False).returncode == 1
     assert len(server.api().get("/v1/volumes?type=host")) == 2
 
