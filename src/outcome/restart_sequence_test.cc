@@ -46,7 +46,7 @@ struct Input {
         std::string out;
         for (const Instance& one : instances) {
             const std::array states{"serves", "hangs", "loops", "dead", "unreachable", "standby"};
-            const std::array effects{"cured", "broken", "same"};
+            const std::array effects{"repaired", "broken", "same"};
             out += fmt::format(
                 "{}/{} ",
                 states.at(static_cast<std::size_t>(one.before)),
