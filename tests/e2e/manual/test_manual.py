@@ -77,7 +77,8 @@ def commands():
 
     def flags(text):
         return set(re.findall(r"\\fB(-[a-z0-9-]+)\\fR", text))
-    return {part.split("\n", 1)[0]: flags(part) | flags(general) for part in described.split("\n.SS ")[1:]}
+    found = {part.split("\n", 1)[0]: flags(part) | flags(general) for part in described.split("\n.SS ")[1:]}
+    return found | {"submit": found["job submit"]}
 
 
 def test_commands():
@@ -96,7 +97,7 @@ def test_commands():
             seen += 1
             own = words[:words.index("--")] if "--" in words else words
             flags = {"-" + f.lstrip("-").split("=")[0] for f in own[len(path.split()):] if re.match(r"--?[a-z]", f)}
-            program = path in ("alloc exec", "job action", "job run-once", "var lock", "operator api")
+            program = path in ("exec", "alloc exec", "job action", "job run-once", "var lock", "operator api")
             if not program and (more := flags - known[path] - {"-help", "-a", "-o"}):
                 wrong.append(f"{os.path.relpath(page, ROOT)}: {path} has no {more}")
     assert wrong == [] and seen > 60
@@ -272,7 +273,7 @@ grep -q 'driver *= "exec"' <<< $file
     "docs/guides/network.md": {"before": INSTALLED + PRIVATE_NETWORK, "after": "nomad-lite job run -output shop.nomad.hcl"},
     "docs/tutorials/nightly.md": {},
     "docs/guides/from-cron.md": {"meanwhile": [("nomad-lite job run cleanup", "nomad-lite job periodic force cleanup\nnomad-lite job logs -f cleanup")]},
-    "docs/guides/volumes.md": {"filled_in": [("1e5b9ec9", "$(nomad-lite volume status -type host | awk '$2 == \"notes\" { print $1 }')")]},
+    "docs/guides/volumes.md": {},
     "docs/guides/variables.md": {},
     "docs/guides/troubleshooting.md": {"before": INSTALLED + FAILED, "sentences": ("nomad-lite operator debug -duration 2s -interval 1s",)},
     # test_first_month.py removes the machines.
@@ -378,7 +379,7 @@ WANTED = {
     "docs/reference/installation.md": ['Good "file" signature for nomad-lite', "nomad-lite-linux-amd64: OK"],
     "docs/guides/node-secrets.md": ["old secret: Permission denied", "start 2\n"],
     "docs/guides/gpus.md": ["\nnvidia gpu simulated 1\n", "\nusing GPU-0\n", r"(?s)\] +hello\n.*\] +hello\n", "infer.* using GPU-0"],
-    "docs/guides/troubleshooting.md": ["Verdict += failed", "\nSMTP login refused\n"],
+    "docs/guides/troubleshooting.md": ["Verdict += failed", "\nt  SMTP login refused\n"],
     "docs/guides/full-disk.md": ["/var/lib/nomad-lite/server", "Nothing needs attention"],
     "docs/guides/lost-token.md": [r"\nType += management\n"],
     "docs/guides/job-lives.md": ["Last Error += no luck"],
@@ -390,9 +391,9 @@ WANTED = {
     "docs/guides/jobs.md": ["Job validation successful", r"(\nfiles +10\.0\.0\.5:\d+ .*){2}"],
     "docs/guides/monitoring.md": ["\nnomad_raft_is_leader", "SUCCESS"],
     "docs/guides/web-interface.md": [r"https://\S+\?ott="],
-    "docs/guides/from-cron.md": [r"\nworking on mail\n", r"\ncleanup +cleaning up\n"],
+    "docs/guides/from-cron.md": [r"\nworker  working on mail\n", r"\ncleanup +cleaning up\n"],
     "docs/guides/volumes.md": [r"(?s)\n1 lines\n.*\n2 lines\n"],
-    "docs/guides/variables.md": ["\nthe password has 9 characters\n", "\ncorrect-horse"],
+    "docs/guides/variables.md": ["\nsend  the password has 9 characters\n", "\ncorrect-horse"],
     "docs/reference/drivers.md": ["Hello from hello"],
     "docs/reference/batch-queue.md": ["hello"],
     "docs/guides/nodes.md": [r"\nprepared\nlisten = 10\.0\.0\.5:\d+\n", '"ServiceName":"board"'],

@@ -115,6 +115,8 @@ ELSEWHERE = {
     "nomad-lite slurm sbatch fit.sh": "tests/e2e/submitters/test_slurm.py",
     "nomad-lite job scale api 3": "tests/e2e/deploy/test_everyday_commands.py",
     "job submit -here": "tests/e2e/manual/test_manual_batch.py",
+    "submit -here": "tests/e2e/manual/test_manual_batch.py",
+    **dict.fromkeys(("logs -f web", "exec web sh", "restart web"), "tests/e2e/commands/test_short_commands.py"),
     "job runs -usage": "tests/e2e/submitters/test_who_does_what.py",
     "queue jobs -running": "tests/e2e/submitters/test_who_does_what.py",
     "user limits -quota '' -time 0": "tests/e2e/submitters/test_who_does_what.py",
@@ -122,7 +124,7 @@ ELSEWHERE = {
     "job restart -reschedule": "tests/e2e/drill/test_repairs.py",
     "cluster backup -status": "tests/e2e/manual/test_manual_volumes.py",
     "cluster upgrade -finalize": "docs/guides/upgrading.md",
-    "nomad-lite job submit -here -wait -gpus 1 -memory 16G -- python3 train.py": "tests/e2e/submitters/test_team.py",
+    "nomad-lite submit -here -wait -gpus 1 -memory 16G -- python3 train.py": "tests/e2e/submitters/test_team.py",
     "job dispatch -wait": "docs/guides/volumes.md",
     "volume move NAME NODE": "tests/e2e/volumes/test_host_volumes.py",
     "volume move -cancel NAME": "tests/e2e/volumes/test_host_volumes.py",
@@ -173,7 +175,7 @@ def mentioned():
             words = code.split() or [""]
             path = words[1:] if words[0] in ("nomad", "nomad-lite") else words
             length = next((n for n in range(4, 0, -1) if " ".join(path[:n]) in known), len(path))
-            if path[length:] and "{" not in code:
+            if path[length:] and "{" not in code and code != "exec format error":
                 found.setdefault(" ".join(words), set()).add(os.path.relpath(page, ROOT))
     return found
 
