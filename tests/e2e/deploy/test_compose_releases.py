@@ -372,3 +372,15 @@ def test_a_one_off_command_drops_only_the_runtimes_gpu_that_its_job_holds(projec
     for job in (child, name):
         server.api(f"/v1/job/{job}", "DELETE")
     assert (bool(devices), "without a GPU" in said) == (is_explicit, not is_explicit)
+
+
+def test_a_warning_that_undoes_a_success_comes_last(project):
+    def last_line(*words):
+        """Returns the last line of both streams together."""
+        return project.host.run("sh", "-c", '"$@" 2>&1', "sh", BINARY, *words).stdout.splitlines()[-1]
+    app = {"image": "local/app:1", "environment": {"PASSWORD": "${PASSWORD}", "URL": "db://app:${PASSWORD}@db"}}
+    for password in ("good", "wrong"):
+        project.write({".env": f"PASSWORD={password}\n"}, app=app)
+        project.deploy()
+    assert "that were deployed after version 0 stay" in last_line("rollback", project.job)
+    assert "still has its old value" in last_line("var", "set", f"nomad/jobs/{project.job}", "PASSWORD=third")
