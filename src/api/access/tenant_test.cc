@@ -1,5 +1,5 @@
 // Tests tenant isolation and the redaction of secrets: the rows of "Hostile tenants" in
-// docs/development/testing-coverage.md that other tests do not cover.
+// tests/coverage.md that other tests do not cover.
 #include "api/handling/access.h"
 #include "api/testing/tenants.h"
 #include "state/commands/settings.h"
