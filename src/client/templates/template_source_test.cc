@@ -68,7 +68,7 @@ TEST_F(TemplateSource, ItIsReadOnlyOnceWithoutTheSetting) {
 
 TEST_F(TemplateSource, ASourceThatIsItsOwnDestinationIsNotReadAgain) {
     start(true, "local/in");
-    w.task_files["local/in"] = "{{ rendered text is no template";
+    w.task_files["local/in"] = "{{ rendered text that does not parse";
     restart();
     EXPECT_TRUE(w.runs(id, "main"));
 }
