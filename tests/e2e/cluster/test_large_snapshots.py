@@ -1,5 +1,6 @@
 """Snapshots that are larger than a request body or a log entry can be."""
 import concurrent.futures
+import contextlib
 import hashlib
 import http.client
 import io
@@ -54,8 +55,10 @@ def send_chunk(connection, data):
 
 
 def finish_upload(connection, data):
-    send_chunk(connection, data)
-    send_chunk(connection, b"")
+    # A server that rejects the upload responds at once, and may close the connection before the rest is sent.
+    with contextlib.suppress(BrokenPipeError, ConnectionResetError):
+        send_chunk(connection, data)
+        send_chunk(connection, b"")
     response = connection.getresponse()
     return response.status, response.read().decode()
 
