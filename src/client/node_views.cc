@@ -1,6 +1,7 @@
 // Read-only views of the node and its allocations, for metrics, tests and the agent's routes.
 #include "client/alloc/alloc_runner.h"
 #include "client/node.h"
+#include "model/allocation/reserved_cpu.h"
 
 #include <algorithm>
 #include <string_view>
@@ -52,7 +53,7 @@ void AllocRunner::add_tasks(std::vector<TaskSummary>& to) const {
         if (const auto& given = alloc_->allocated_resources) {
             const auto at = given->tasks.find(task.name);
             if (at != given->tasks.end() && at->second.cpu) {
-                one.cpu = at->second.cpu->cpu_shares;
+                one.cpu = model::reserved_cpu(at->second);
             }
             if (at != given->tasks.end() && at->second.memory) {
                 one.memory_mb = at->second.memory->memory_mb;
@@ -84,7 +85,7 @@ std::vector<AllocSummary> Node::allocs() const {
         }
         if (const auto& given = r->alloc().allocated_resources) {
             for (const auto& [name, task] : given->tasks) {
-                one.cpu += task.cpu ? task.cpu->cpu_shares : 0;
+                one.cpu += model::reserved_cpu(task);
                 if (task.memory) {
                     one.memory_mb += task.memory->memory_mb;
                     one.memory_max_mb +=

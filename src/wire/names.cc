@@ -35,6 +35,7 @@ struct Exception {
 constexpr auto kIrregular = std::to_array<Exception>({
     {"JobUILink", "url", "Url"},
     {"JobRun", "gpu_seconds", "GPUSeconds"},
+    {"QueuedJob", "gpus", "GPUs"},
     {"RunningOnNode", "gpus", "GPUs"},
     {"ListedSubmission", "gpus", "GPUs"},
     {"PublishedPorts", "https", "HTTPS"},

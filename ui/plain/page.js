@@ -225,7 +225,8 @@ function takeAllocs(allocs) {
     if (["complete", "failed", "lost"].includes(alloc.ClientStatus) || !alloc.AllocatedResources) continue;
     const sum = used.get(alloc.NodeID) || { cpu: 0, memory: 0 };
     for (const task of Object.values(alloc.AllocatedResources.Tasks || {})) {
-      sum.cpu += (task.Cpu || {}).CpuShares || 0;
+      const cpu = task.Cpu || {};
+      sum.cpu += (cpu.CpuShares || 0) + ((cpu.ItemCores || {}).CPUShares || 0);
       sum.memory += (task.Memory || {}).MemoryMB || 0;
     }
     used.set(alloc.NodeID, sum);

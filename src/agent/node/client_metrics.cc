@@ -51,6 +51,8 @@ ClientLoad client_load(const model::Node& node, const std::vector<client::AllocS
         load.memory_free_mb -= kept.memory ? kept.memory->memory_mb : 0;
         load.disk_free_mb -= kept.disk ? kept.disk->disk_mb : 0;
     }
+    // Items share their cores with services, so together they can reserve more than there is.
+    load.cpu_free = std::max<std::int64_t>(load.cpu_free, 0);
     if (const auto eligible = model::to_string(node.scheduling_eligibility); !eligible.empty()) {
         load.eligibility = eligible;
     }

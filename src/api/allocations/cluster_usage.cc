@@ -7,6 +7,7 @@
 #include "api/routes.h"
 #include "api/status.h"
 #include "model/answers/cluster_overview.h"
+#include "state/queries/reservations.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -110,7 +111,7 @@ private:
             const model::Job& job = alloc.job();
             UseSum& sum = jobs[{job.namespace_, job.parent_id.empty() ? job.id : job.parent_id}];
             sum.add(used);
-            const state::ResourceSum takes = alloc.takes();
+            const state::ResourceSum takes = state::reserved_by(alloc);
             ++sum.use.allocs;
             sum.use.reserved.cpu += takes.cpu;
             sum.use.reserved.memory_mb += takes.memory_mb;

@@ -8,6 +8,7 @@
 #include "api/status.h"
 #include "model/answers/overview.h"
 #include "protocol/node_calls.h"
+#include "state/queries/reservations.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -63,7 +64,7 @@ private:
         if (!alloc || !may_see(context, {policy::ObjectKind::Allocation, alloc->namespace_()})) {
             return;
         }
-        const state::ResourceSum takes = alloc->takes();
+        const state::ResourceSum takes = state::reserved_by(*alloc);
         usage.node_id = alloc->node_id();
         usage.namespace_ = alloc->namespace_();
         usage.job_id = alloc->job_id();

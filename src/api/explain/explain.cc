@@ -12,6 +12,7 @@
 #include "model/answers/overview.h"
 #include "server/nodes/connection_events.h"
 #include "server/verdicts/verdicts.h"
+#include "state/queries/reservations.h"
 #include "wire/json.h"
 
 #include <fmt/format.h>
@@ -224,12 +225,13 @@ std::string availability(const Context& c, const model::Node& node) {
     const state::Slot slot = c.state.node_slot(node.id);
     const state::NodeChunk& chunk = c.state.columns().chunk_of(slot);
     const std::uint32_t at = state::Columns::place_of(slot);
+    const state::ResourceSum reserved = state::reserved_on_node(c.state, node.id);
     return fmt::format(
         "Reserved by {}: {} of {} MHz and {} of {} MiB.",
         count_of(chunk.live_allocs[at], "allocation"),
-        chunk.cpu_used[at],
+        reserved.cpu,
         chunk.cpu[at],
-        chunk.memory_used[at],
+        reserved.memory_mb,
         chunk.memory[at]
     );
 }

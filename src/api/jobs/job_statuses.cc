@@ -9,6 +9,7 @@
 #include "api/status.h"
 #include "expr/filter_fields.h"
 #include "state/queries/paused_tasks.h"
+#include "state/queries/reservations.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -103,7 +104,7 @@ model::JobCounts counts_of(const Context& c, const model::Job& job) {
             !alloc.details().next_allocation.is_nil()
         }];
         if (alloc.holds_resources()) {
-            add_reserved(out.reserved, alloc.takes());
+            add_reserved(out.reserved, state::reserved_by(alloc));
             out.paused += state::has_paused_task(alloc) ? 1 : 0;
         }
     }

@@ -8,6 +8,7 @@
 #include "api/routes.h"
 #include "api/status.h"
 #include "model/allocation/device_share.h"
+#include "state/queries/reservations.h"
 #include "wire/json.h"
 
 #include <fmt/format.h>
@@ -161,11 +162,12 @@ model::NodeUsage node_usage(const state::Snapshot& state, const model::Node& nod
         .memory_max_mb = chunk.memory[place],
         .disk_mb = chunk.disk[place]
     };
+    const state::ResourceSum reserved = state::reserved_on_node(state, node.id);
     out.reserved = {
-        .cpu = chunk.cpu_used[place],
-        .memory_mb = chunk.memory_used[place],
-        .memory_max_mb = chunk.memory_max_used[place],
-        .disk_mb = chunk.disk_used[place]
+        .cpu = reserved.cpu,
+        .memory_mb = reserved.memory_mb,
+        .memory_max_mb = reserved.memory_max_mb,
+        .disk_mb = reserved.disk_mb
     };
     out.devices = device_totals(state, node);
     return out;

@@ -290,7 +290,8 @@ private:
             const Doc resources = Doc(item)["AllocatedResources"];
             used.disk += resources["Shared"]["DiskMB"].integer();
             for (const auto& [task, one] : resources["Tasks"].map()) {
-                used.cpu += Doc(one)["Cpu"]["CpuShares"].integer();
+                const Doc cpu = Doc(one)["Cpu"];
+                used.cpu += cpu["CpuShares"].integer() + cpu["ItemCores"]["CPUShares"].integer();
                 used.memory += Doc(one)["Memory"]["MemoryMB"].integer();
             }
         }

@@ -340,6 +340,11 @@ std::expected<void, std::string> NodeUse::assign_cores(
     return {};
 }
 
+bool NodeUse::has_cores_for(const model::TaskGroup& group) const {
+    model::AllocatedResources unused;
+    return assign_cores(group, unused).has_value();
+}
+
 std::int64_t NodeUse::free_of(
     const model::NodeDeviceResource& device, const model::NodeDevice& instance
 ) const {

@@ -45,6 +45,9 @@ public:
         const model::TaskGroup& group, model::AllocatedResources base, RegexCache& regexes, Rng& rng
     ) const;
 
+    /// Returns true if enough of the node's cores are free for the group.
+    bool has_cores_for(const model::TaskGroup& group) const;
+
     /// What of a device instance is free, in percent.
     std::int64_t free_of(const model::NodeDeviceResource& device, const model::NodeDevice& instance)
         const;

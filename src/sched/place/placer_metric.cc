@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "model/allocation/event_cause.h"
 #include "sched/place/placer_pass.h"
+#include "sched/place/submitter_items.h"
 #include "sched/turn.h"
 
 #include <fmt/format.h>
@@ -59,6 +60,16 @@ void Placer::count_refusals(Pass& pass, model::AllocMetric& m) {
             m.class_exhausted[node_class] += n;
         }
     };
+    // Items need no MHz, so their cores would otherwise be named only while memory is free. A node
+    // that is too small still reports its memory, because no wait would help.
+    const auto lacks_item_cores = [&](std::uint32_t position) {
+        const model::Node& node = candidates_.node(position);
+        const bool is_large_enough = node.node_resources && node.node_resources->memory &&
+                                     node.node_resources->memory->memory_mb >= pass.ask.memory_mb;
+        return pass.millicores > 0 && is_large_enough && runs_as_submitter(pass.group) &&
+               gives_item_cores(snapshot_, node) &&
+               !make_use(position, {}).has_cores_for(pass.group);
+    };
     const bool any_single = !pass.unique_why.empty() || !pass.refused.empty();
     for (std::uint32_t i = 0; i < candidates_.size(); ++i) {
         OfClass& of_class = classes[candidates_.class_of(i)];
@@ -83,7 +94,10 @@ void Placer::count_refusals(Pass& pass, model::AllocMetric& m) {
         }
         Ask ask{pass.ask.cpu, pass.ask.memory_mb, pass.ask.disk_mb};
         ask.cpu += pass.extra_cpu.empty() ? 0 : pass.extra_cpu[i];
-        if (const Shortage what = shortage(candidates_.columns, i, ask); what != Shortage::None) {
+        const Shortage what = shortage(candidates_.columns, i, ask);
+        if (what == Shortage::Memory && lacks_item_cores(i)) {
+            exhaust("cores", candidates_.node(i).node_class, 1);
+        } else if (what != Shortage::None) {
             ++of_class.exhausted[static_cast<std::size_t>(what)];
         }
     }

@@ -1,6 +1,9 @@
 // Lists the waiting jobs with their positions, and samples the queue for the web interface.
 
+#include "base/strings.h"
+#include "model/allocation/device_share.h"
 #include "model/runs/submitter.h"
+#include "sched/assign/assign.h"
 #include "server/evals/job_queue.h"
 
 #include <fmt/format.h>
@@ -19,6 +22,33 @@ constexpr std::size_t kQueueSamplesMax = 720;
 /// A node pool, a negated priority, and whether the work is batch work.
 using PoolClass = std::tuple<std::string_view, std::int64_t, bool>;
 
+std::int64_t requested_gpus(const model::TaskGroup& group) {
+    std::int64_t count = 0;
+    for (const model::Task& task : group.tasks) {
+        if (!task.resources) {
+            continue;
+        }
+        for (const model::RequestedDevice& device : task.resources->devices) {
+            // A request names "type", "vendor/type" or "vendor/type/model".
+            const auto parts = strings::split(model::device_share(device.name).name, "/");
+            if (!parts.empty() && parts.at(parts.size() > 1 ? 1 : 0) == "gpu") {
+                count += std::max<std::int64_t>(device.count, 1);
+            }
+        }
+    }
+    return count;
+}
+
+std::int64_t least_of_groups(
+    const model::Job& job, std::int64_t (*amount)(const model::TaskGroup&)
+) {
+    std::int64_t least = job.task_groups.empty() ? 0 : INT64_MAX;
+    for (const model::TaskGroup& group : job.task_groups) {
+        least = std::min(least, amount(group));
+    }
+    return least;
+}
+
 QueuedJob queued_job(
     const state::Snapshot& snapshot, const model::Job& job, const NodeRoom& least
 ) {
@@ -33,7 +63,9 @@ QueuedJob queued_job(
         .submit_time = job.submit_time,
         .submitter_name = token != nullptr ? token->name : model::namespace_owner(job.namespace_),
         .cpu = least.cpu,
-        .memory_mb = least.memory_mb
+        .memory_mb = least.memory_mb,
+        .millicores = least_of_groups(job, sched::millicores_asked),
+        .gpus = least_of_groups(job, requested_gpus)
     };
 }
 

@@ -75,6 +75,9 @@ struct QueuedJob {
     std::string standing{};
     /// The jobs among which the position counts, such as "the jobs of pool default".
     std::string counted_among{};
+    /// The cores, in thousandths, and the GPUs that one allocation requests in addition to `cpu`.
+    std::int64_t millicores{};
+    std::int64_t gpus{};
 
     NL_FIELDS(
         QueuedJob,
@@ -96,7 +99,9 @@ struct QueuedJob {
         (16, cpu),
         (17, memory_mb),
         (18, standing),
-        (19, counted_among)
+        (19, counted_among),
+        (20, millicores),
+        (21, gpus)
     )
 };
 

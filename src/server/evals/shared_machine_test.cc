@@ -12,6 +12,7 @@
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
 #include "state/features.h"
+#include "state/queries/reservations.h"
 
 #include <gtest/gtest.h>
 
@@ -143,6 +144,22 @@ protected:
     int starts = 0;
     int failed_starts = 0;
 };
+
+TEST_F(SharedMachine, ViewsCountTheCoresOfItemsAndNameThemBeforeMemory) {
+    start_one_node();
+    run(service({.cpu = 300, .memory_mb = 100}));
+    run(sweep("sweep", 5, {.cores = 1, .memory_mb = 400}));
+    ASSERT_EQ(running("sweep").size(), 2U);
+    const state::Snapshot now = cluster.snapshot();
+    EXPECT_EQ(state::reserved_on_node(now, running("web").at(0).node_id).cpu, 2300);
+    EXPECT_EQ(state::reserved_by(*now.alloc(running("sweep").at(0).id)).cpu, 1000);
+    EXPECT_EQ(waits_for("sweep"), "cores");
+    const auto report = cluster.queue({.namespaces = {"default"}, .job_id = "sweep", .limit = 1});
+    EXPECT_EQ(report->jobs.at(0).millicores, 1000);
+
+    run(sweep("huge", 1, {.cores = 1, .memory_mb = 4000}));
+    EXPECT_EQ(waits_for("huge"), "memory");
+}
 
 TEST_F(SharedMachine, ItemsNeitherNeedNorUseUpMhz) {
     start_one_node();

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { chartTimes, series, type Tenant } from './queue';
+import { chartTimes, requestText, series, type Tenant } from './queue';
 
 const tenant: Tenant = {
   Namespace: 'a',
@@ -23,4 +23,9 @@ test('the charts start at the oldest sample, and span at least a minute', () => 
   const times = chartTimes([tenant], 400_000);
   expect([times[0], times.at(-1)]).toEqual([100_000, 400_000]);
   expect(chartTimes([{ ...tenant, History: null }], 400_000)[0]).toBe(340_000);
+});
+
+test('a request names its cores and GPUs', () => {
+  expect(requestText({ CPU: 500, MemoryMB: 128 })).toBe('500 MHz, 128 MB');
+  expect(requestText({ CPU: 0, MemoryMB: 128, Millicores: 500, GPUs: 1 })).toBe('0.5 cores, 128 MB, 1 GPU');
 });

@@ -1,4 +1,5 @@
 // The queue's records, and the conversion of its samples into chart series.
+import { megabytes, megahertz, plural } from './format';
 
 /** An entry in the response of `queue/jobs`. Times are in nanoseconds. */
 export interface QueuedJob {
@@ -18,6 +19,14 @@ export interface QueuedJob {
   SubmitterName: string;
   CPU: number;
   MemoryMB: number;
+  Millicores?: number;
+  GPUs?: number;
+}
+
+/** Describes what one allocation of a waiting job requests, such as "2 cores, 4 GB, 1 GPU". */
+export function requestText(job: Pick<QueuedJob, 'CPU' | 'MemoryMB' | 'Millicores' | 'GPUs'>): string {
+  const cpu = job.Millicores ? plural(job.Millicores / 1000, 'core') : megahertz(job.CPU);
+  return [cpu, megabytes(job.MemoryMB), ...(job.GPUs ? [plural(job.GPUs, 'GPU')] : [])].join(', ');
 }
 
 /** An entry in the response of `queue/running`. */

@@ -15,6 +15,7 @@ import type {
 import { Age } from '../frame';
 import { href } from '../location';
 import { duration, megabytes, megahertz, short, time } from '../logic/format';
+import { reservedCpu } from '../logic/reserved';
 import { rolloutText } from '../logic/rollout';
 import { allocStatus, taskProblem, taskStatus } from '../logic/status';
 import { missingExecCapability } from '../logic/terminals';
@@ -274,10 +275,7 @@ function Usage({ alloc }: { alloc: Allocation }) {
   );
   const found: AllocUsage | undefined = history.data?.Allocs?.find((one) => one.AllocID === alloc.ID);
   const reserved = alloc.AllocatedResources?.Tasks ?? {};
-  const cpu = Object.values(reserved).reduce(
-    (sum, one) => sum + (one.Cpu?.ItemCores?.CPUShares ?? one.Cpu?.CpuShares ?? 0),
-    0,
-  );
+  const cpu = Object.values(reserved).reduce((sum, one) => sum + reservedCpu(one), 0);
   const memory = Object.values(reserved).reduce((sum, one) => sum + (one.Memory?.MemoryMB ?? 0), 0);
   const seen = plain.data?.ResourceUsage;
   const samples = useRef({ times: [] as number[], cpu: [] as number[], memory: [] as number[] });

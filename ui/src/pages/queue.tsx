@@ -3,7 +3,7 @@ import { useRead } from '../data/read';
 import { Age } from '../frame';
 import { href, namespace } from '../location';
 import { megabytes, megahertz, time } from '../logic/format';
-import { chartTimes, type QueuedJob, type RunningJob, series, type Tenant } from '../logic/queue';
+import { chartTimes, type QueuedJob, type RunningJob, requestText, series, type Tenant } from '../logic/queue';
 import { Page, Problem, Section } from '../parts/page';
 import { Empty, Time } from '../parts/small';
 import { Chart } from '../parts/spark';
@@ -17,7 +17,7 @@ const count = (value: number): string => value.toLocaleString('en');
 const linkOf = (one: QueuedJob | RunningJob): string => to.job(one.JobID, one.Namespace);
 const keyOf = (one: QueuedJob | RunningJob): string => `${one.JobID}@${one.Namespace}`;
 const percent = (part: number): string => `${Math.round(100 * part)}%`;
-const resources = (one: QueuedJob | RunningJob): string => `${megahertz(one.CPU)}, ${megabytes(one.MemoryMB)}`;
+const resources = (one: RunningJob): string => `${megahertz(one.CPU)}, ${megabytes(one.MemoryMB)}`;
 
 function waitsFor(one: QueuedJob): string {
   if (one.Standing === 'unfit') return `${one.WaitsFor} (cannot fit)`;
@@ -35,7 +35,7 @@ const WAITING_COLUMNS: Column<QueuedJob>[] = [
   ...SHARED_COLUMNS,
   { id: 'position', title: 'Position', width: '80px', sort: (one) => one.Position, cell: (one) => count(one.Position) },
   { id: 'waits', title: 'Waiting for', cell: (one) => <span title={waitsFor(one)}>{waitsFor(one)}</span> },
-  { id: 'request', title: 'Request', width: '170px', cell: (one) => `${count(one.Allocations)} × ${resources(one)}` },
+  { id: 'request', title: 'Request', width: '210px', cell: (one) => `${count(one.Allocations)} × ${requestText(one)}` },
   {
     id: 'start',
     title: 'Expected start',

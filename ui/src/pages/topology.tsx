@@ -6,6 +6,7 @@ import type { AllocListStub, JobStatusesJob, NodeListStub, ResourceTotals } from
 import { Age } from '../frame';
 import { go, href, namespace, param, setParams } from '../location';
 import { launchOf, megabytes, megahertz, plural } from '../logic/format';
+import { reservedCpu } from '../logic/reserved';
 import { statusOf } from '../logic/status';
 import { Menu } from '../parts/menu';
 import { Page, Problem, Section } from '../parts/page';
@@ -43,7 +44,7 @@ function reservedBy(alloc: AllocListStub, what: Measure): number {
     case 'MemoryMB':
       return tasks.reduce((sum, one) => sum + (one.Memory?.MemoryMB ?? 0), 0);
     case 'CPU':
-      return tasks.reduce((sum, one) => sum + (one.Cpu?.CpuShares ?? 0), 0);
+      return tasks.reduce((sum, one) => sum + reservedCpu(one), 0);
     case 'DiskMB':
       return alloc.AllocatedResources?.Shared?.DiskMB ?? 0;
   }

@@ -61,9 +61,11 @@ export function usedColumns<T>(of: (row: T) => Using | undefined, more: Partial<
       cell: (row) => {
         const { Used, Reserved, Total } = of(row) ?? {};
         const whole = Total?.[what] || Reserved?.[what];
-        return (
-          Used &&
-          !!whole && <UsedBar name={name} used={Used[what]} whole={whole} alone={!!more.extra} format={format} />
+        if (!Used) return null;
+        return whole ? (
+          <UsedBar name={name} used={Used[what]} whole={whole} alone={!!more.extra} format={format} />
+        ) : (
+          <span class="number">{format(Used[what])}</span>
         );
       },
     },
