@@ -8,4 +8,13 @@ std::uint64_t highest_feature_level() {
     return state::kFeatureLevel;
 }
 
+FeatureLevels feature_levels() {
+    return {
+        .item_records = state::kItemRecordsLevel,
+        .spares = state::kSparesLevel,
+        .submitter_jobs = state::kSubmitterJobsLevel,
+        .silent_programs = state::kLevelOfSilentPrograms
+    };
+}
+
 }  // namespace nl::agent

@@ -45,6 +45,63 @@ inline constexpr const char* kRaiseLevelAdvice =
 /// From this level on, writes that exceed a storage quota are rejected.
 inline constexpr std::uint64_t kStorageQuotaLevel = 4;
 
+// The levels from which commands are applied differently, for code that has no snapshot.
+
+/// Runs are stored.
+inline constexpr std::uint64_t kLevelOfRuns = 3;
+/// Admission policies are stored.
+inline constexpr std::uint64_t kSentinelLevel = 3;
+/// Configurations record when they were first set.
+inline constexpr std::uint64_t kCreatedConfigLevel = 4;
+/// Node classes are written as Nomad writes them.
+inline constexpr std::uint64_t kDecimalClassLevel = 4;
+/// The state has the health of every service.
+inline constexpr std::uint64_t kLevelOfHealth = 5;
+/// Services without an allocation survive the loss of another node.
+inline constexpr std::uint64_t kAgentServicesLevel = 6;
+/// Services claim the volumes they write without `sticky = true`.
+inline constexpr std::uint64_t kLevelOfDefaultClaims = 7;
+/// A run never takes the ID of another run of the same command.
+inline constexpr std::uint64_t kLevelOfDistinctRuns = 7;
+/// Versions that are in use are never pruned.
+inline constexpr std::uint64_t kLevelOfVersionsInUse = 7;
+/// A bootstrap token replaces the token that has its secret.
+inline constexpr std::uint64_t kReplacedSecretLevel = 7;
+/// Stopped allocations and sticky disks have records.
+inline constexpr std::uint64_t kInstanceRecordsLevel = 9;
+/// A change that only steers an array amends its version.
+inline constexpr std::uint64_t kLevelOfAmendments = 9;
+/// An allocation that reconnects gives up its follow-up evaluation.
+inline constexpr std::uint64_t kLevelOfCanceledFollowUps = 9;
+/// An allocation is not given up as lost once its node can confirm stops again.
+inline constexpr std::uint64_t kLevelOfOutdatedLosses = 9;
+/// Allocations may have planned replacements.
+inline constexpr std::uint64_t kLevelOfPlannedReplacements = 9;
+/// The level of the last release that cannot print its own.
+inline constexpr std::uint64_t kLevelOfSilentPrograms = 9;
+/// Finished items have records.
+inline constexpr std::uint64_t kItemRecordsLevel = 10;
+/// A launch replaces a recorded one in the far future.
+inline constexpr std::uint64_t kLevelOfCorrectedLaunches = 10;
+/// Health counts only for the job version that the node has judged.
+inline constexpr std::uint64_t kLevelOfVersionedHealth = 10;
+/// A service may start a spare instance.
+inline constexpr std::uint64_t kSparesLevel = 10;
+/// Jobs may run as their submitter.
+inline constexpr std::uint64_t kSubmitterJobsLevel = 11;
+/// An item's record has its cores and GPUs.
+inline constexpr std::uint64_t kHeldCoresLevel = 12;
+/// Submitted items have numbers.
+inline constexpr std::uint64_t kItemNumbersLevel = 12;
+/// A failed deployment may still succeed.
+inline constexpr std::uint64_t kLevelOfRecoveredDeployments = 12;
+/// A job's summary has the faults of its nodes.
+inline constexpr std::uint64_t kNodeFaultsLevel = 12;
+/// Resuming a running array retries its failed items.
+inline constexpr std::uint64_t kRetryLevel = 12;
+/// An item's record has the size of its output.
+inline constexpr std::uint64_t kStdoutBytesLevel = 12;
+
 /// Returns the level that all servers of the cluster support.
 inline std::uint64_t feature_level(const Snapshot& snapshot) {
     return std::max<std::uint64_t>(snapshot.cluster_meta().feature_level, 1);
@@ -182,7 +239,7 @@ inline bool has_continuous_backups(const Snapshot& snapshot) {
 
 /// The servers keep a record of each finished batch item, from which a job may resume.
 inline bool has_item_records(const Snapshot& snapshot) {
-    return feature_level(snapshot) >= 10;
+    return feature_level(snapshot) >= kItemRecordsLevel;
 }
 
 /// Jobs may be gangs, and a parent's children may be paused.
@@ -197,7 +254,7 @@ inline bool has_cluster_conditions(const Snapshot& snapshot) {
 
 /// Jobs may run as their submitter. Older servers would not protect a member's namespace.
 inline bool has_submitter_jobs(const Snapshot& snapshot) {
-    return feature_level(snapshot) >= 11;
+    return feature_level(snapshot) >= kSubmitterJobsLevel;
 }
 
 /// Items that run as their submitter may have model::ItemCores, fractions of a core, and a memory

@@ -9,8 +9,6 @@
 namespace nl::state {
 
 inline constexpr Duration kLaunchAheadMax = hours(1);
-/// From this level on, a launch replaces a recorded one in the far future.
-inline constexpr std::uint64_t kLevelOfCorrectedLaunches = 10;
 
 inline bool is_in_far_future(WallTime time, WallTime now) {
     return time > now + kLaunchAheadMax;

@@ -429,7 +429,7 @@ Outcome fail_deployment(const Request& request, const PathValues& path, const Co
     command.update.status = model::DeploymentStatus::Failed;
     command.update.may_recover =
         target.body.may_recover &&
-        state::feature_level(context.state) >= commands::kLevelOfRecoveredDeployments;
+        state::feature_level(context.state) >= state::kLevelOfRecoveredDeployments;
     const bool reverts = std::ranges::any_of(target.deployment->task_groups, [](const auto& g) {
         return g.second.auto_revert;
     });

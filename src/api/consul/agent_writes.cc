@@ -17,9 +17,6 @@ namespace registered = model::agent_service;
 
 /// External requests cannot match this path, because they have a slash after the prefix.
 constexpr std::string_view kAgentServicePath = "consul:agent/service";
-/// Below this feature level, a server removes all rows without an allocation when any node goes
-/// down.
-constexpr std::uint64_t kAgentServicesLevel = 6;
 
 Uuid calling_node(const Request& request) {
     return Uuid::parse(text_param(request, kAgentNode)).value_or(Uuid());
@@ -34,7 +31,7 @@ Outcome put_agent_service(const Request& request, const PathValues&, const Conte
     if (node == nullptr || node->status == model::NodeStatus::Down) {
         return coded_response(503, "this agent's node is not registered or is down: try again");
     }
-    if (state::feature_level(c.state) < kAgentServicesLevel) {
+    if (state::feature_level(c.state) < state::kAgentServicesLevel) {
         return coded_response(
             503,
             fmt::format(

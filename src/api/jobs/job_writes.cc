@@ -287,10 +287,9 @@ Outcome register_with_volumes(
     command.job = std::make_shared<const model::Job>(std::move(job));
     command.keep_versions = context.agent->job_tracked_versions;
     command.resume = body.resume;
-    constexpr std::uint64_t kRetryLevel = 12;
     if (body.resume && old != nullptr && old->status != "dead" && !old->stop &&
         old->meta.contains(model::kSubmittedMeta) &&
-        state::feature_level(context.state) < kRetryLevel) {
+        state::feature_level(context.state) < state::kRetryLevel) {
         more.emplace_back(
             "the job is still running, and until the upgrade is final its failed items run again "
             "only if you resume it after its end"

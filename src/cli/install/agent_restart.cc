@@ -2,6 +2,7 @@
 
 #include "agent/config/features/managed_settings.h"
 #include "agent/fatal_error.h"
+#include "agent/feature_level.h"
 #include "base/strings.h"
 #include "cli/install/local_server.h"
 #include "cli/requests/quorum.h"
@@ -29,13 +30,11 @@ constexpr Duration kAgentReadyPoll = milliseconds(100);
 constexpr Duration kAgentStableTime = seconds(5);
 constexpr Duration kAgentHealthPoll = milliseconds(500);
 constexpr Duration kLevelQueryTimeout = seconds(30);
-/// The level of the last release that cannot print its own.
-constexpr std::int64_t kLevelOfSilentPrograms = 9;
 
 std::int64_t feature_level_of(const std::string& program) {
     const auto result =
         drivers::run_program({program, "install", "-print-feature-level"}, kLevelQueryTimeout);
-    std::int64_t level = kLevelOfSilentPrograms;
+    std::int64_t level = agent::feature_levels().silent_programs;
     if (result && result->exit_code == 0) {
         const std::string_view text = strings::trim(result->output);
         std::from_chars(text.data(), text.data() + text.size(), level);

@@ -266,7 +266,6 @@ Result<void> change_machines(Context& context, bool rolls_back) {
 
 Result<int> finalize_upgrade(Context& context) {
     NL_TRY(Api* const api, context.api());
-    constexpr std::int64_t kLevelOfSpares = 10;
     NL_TRY_OR(
         const Value before,
         api->find_if_allowed({"operator", "upgrade"}),
@@ -302,7 +301,8 @@ Result<int> finalize_upgrade(Context& context) {
         "lower one",
         Doc(*status)["FeatureLevel"].integer()
     );
-    if (!before.is_null() && Doc(before)["FeatureLevel"].integer() < kLevelOfSpares) {
+    if (!before.is_null() &&
+        Doc(before)["FeatureLevel"].integer() < agent::feature_levels().spares) {
         context.ui().warn(
             "Jobs that were registered before now have no spare instances. Deploy or run those "
             "with spare = true again."

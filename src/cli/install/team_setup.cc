@@ -1,6 +1,7 @@
 #include "cli/install/team_setup.h"
 
 #include "agent/config/features/managed_settings.h"
+#include "agent/feature_level.h"
 #include "cli/install/local_server.h"
 #include "cli/requests/wait.h"
 #include "drivers/submitter/team.h"
@@ -12,8 +13,6 @@
 namespace nl::cli {
 namespace {
 
-constexpr std::int64_t kTeamFeatureLevel = 11;
-
 /// Only a running server can tell. Elsewhere, `user trust` and submissions report it.
 Result<void> check_team_level(const Context& context, const agent::Config& config) {
     const auto agent = install::running_agent(config.data_dir.value_or(""));
@@ -24,7 +23,7 @@ Result<void> check_team_level(const Context& context, const agent::Config& confi
     NL_TRY_OR(
         const Value status, api->find({"operator", "upgrade"}), "cannot read the feature level"
     );
-    if (Doc(status)["FeatureLevel"].integer() < kTeamFeatureLevel) {
+    if (Doc(status)["FeatureLevel"].integer() < agent::feature_levels().submitter_jobs) {
         return failure(
             "-users needs a finished upgrade: upgrade all servers, then run `nomad-lite cluster "
             "upgrade -finalize`"

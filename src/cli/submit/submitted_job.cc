@@ -1,5 +1,6 @@
 #include "cli/submit/submitted_job.h"
 
+#include "agent/feature_level.h"
 #include "base/shell_quote.h"
 #include "base/strings.h"
 #include "cli/deploy/deploy_output.h"
@@ -234,9 +235,8 @@ private:
             "To run only the others again:\n  " + next_.resume(raised_limits(items["Items"].list()))
         );
         const Value upgrade = api_.get_for_display({"operator", "upgrade"});
-        constexpr std::int64_t kResumeLevel = 10;
         if (succeeded > 0 && !Doc(upgrade)["FinalizeTime"].text().empty() &&
-            Doc(upgrade)["FeatureLevel"].integer() < kResumeLevel) {
+            Doc(upgrade)["FeatureLevel"].integer() < agent::feature_levels().item_records) {
             note(
                 "That runs all items until the upgrade is final, so first run: " +
                 std::string(context_.program()) + " cluster upgrade -finalize"

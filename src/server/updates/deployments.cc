@@ -419,7 +419,7 @@ void make_it_fail(
         d.id,
         DeploymentStatus::Failed,
         std::move(rollback.description),
-        state::feature_level(snapshot) >= state::commands::kLevelOfRecoveredDeployments
+        state::feature_level(snapshot) >= state::kLevelOfRecoveredDeployments
     };
 }
 

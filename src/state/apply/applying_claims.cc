@@ -5,15 +5,13 @@
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
+#include "state/features.h"
 
 #include <utility>
 #include <vector>
 
 namespace nl::state {
 namespace {
-
-/// From this feature level on, services claim the volumes they write without `sticky = true`.
-constexpr std::uint64_t kLevelOfDefaultClaims = 7;
 
 /// The claim follows the first instance at any count, so that it is right after scaling down to 1.
 bool claims_by_default(const AllocView& alloc, const model::VolumeRequest& request) {

@@ -7,6 +7,7 @@
 #include "state/command.h"
 #include "state/commands/settings.h"
 #include "state/containers/row_of.h"
+#include "state/features.h"
 
 #include <type_traits>
 #include <utility>
@@ -70,7 +71,7 @@ void remove_rows_about(Applying& a, const model::Job& job) {
     // Since feature level 7 only a purge removes claims. A stopped job that is collected and then
     // registered again must return to its data.
     const bool keeps_claims = a.effects().command == CommandType::JobsReap &&
-                              job.type == "service" && feature_level(t) >= 7;
+                              job.type == "service" && feature_level(t) >= kLevelOfDefaultClaims;
     std::vector<Slot> own_claims;
     const auto claims = t.host_volume_claims.all<HostVolumeClaimById>();
     for (auto it = claims.begin(); it != claims.end(); ++it) {

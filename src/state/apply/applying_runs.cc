@@ -2,20 +2,13 @@
 #include "model/runs/steps.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/features.h"
 #include "state/queries/items.h"
 
 #include <utility>
 #include <vector>
 
 namespace nl::state {
-namespace {
-
-/// The feature level from which runs are stored (state/features.h).
-constexpr std::uint64_t kLevelOfRuns = 3;
-/// From this level on a run never takes the ID of another run of the same command.
-constexpr std::uint64_t kLevelOfDistinctRuns = 7;
-
-}  // namespace
 
 void Applying::begin_run(const model::Job& job, bool resumes) {
     const bool is_template =

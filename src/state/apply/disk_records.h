@@ -16,8 +16,6 @@ namespace nl::state {
 class Applying;
 struct Tables;
 
-inline constexpr std::uint64_t kInstanceRecordsLevel = 9;
-
 /// Call before an allocation with a sticky disk is stored. `old` is null for a new one.
 void record_disk_of(Applying& a, const AllocRow* old, const AllocView& alloc);
 /// Call with the generation that the node of a disk's owner has reported.

@@ -4,6 +4,7 @@
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
 #include "state/apply/applied_level.h"
+#include "state/features.h"
 #include "state/queries/attempts.h"
 #include "state/queries/item_controls.h"
 #include "state/queries/items.h"
@@ -18,8 +19,6 @@
 
 namespace nl::state {
 namespace {
-
-constexpr std::uint64_t kItemNumbersLevel = 12;
 
 /// Returns the value for model::kNumbersMeta.
 std::string take_item_numbers(Applying& a, std::int64_t count) {

@@ -5,6 +5,7 @@
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
 #include "state/apply/applied_level.h"
+#include "state/features.h"
 #include "state/queries/items.h"
 #include "state/queries/quotas.h"
 
@@ -13,8 +14,6 @@
 
 namespace nl::state {
 namespace {
-
-constexpr int kStdoutBytesLevel = 12;
 
 /// Bounds the work that expiry adds to one command, beyond what the limit on the count requires.
 constexpr int kExpiredPerCommand = 256;
@@ -63,7 +62,6 @@ std::shared_ptr<const model::ItemGroup> shared_item_group(
     for (const auto& [name, percent] : held.devices) {
         group.devices += percent;
     }
-    constexpr std::uint64_t kHeldCoresLevel = 12;
     if (feature_level(tables) >= kHeldCoresLevel) {
         group.millicores = held.all_millicores();
         group.gpus = held_devices(held, "gpu");

@@ -8,9 +8,6 @@
 
 namespace nl::state {
 
-/// The feature level from which items are recorded (state/features.h).
-inline constexpr std::uint64_t kItemRecordsLevel = 10;
-
 /// Records the allocation if it is a batch item that has ended. `old` is its previous row, or null.
 void record_item(Applying& a, const AllocRow* old, const AllocView& alloc);
 /// Removes some of the records that are too old or too many.

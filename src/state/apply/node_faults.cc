@@ -3,13 +3,13 @@
 #include "model/runs/node_faults.h"
 #include "model/runs/submitter.h"
 #include "state/apply/applied_level.h"
+#include "state/features.h"
 
 #include <algorithm>
 
 namespace nl::state {
 namespace {
 
-constexpr std::uint64_t kNodeFaultsLevel = 12;
 constexpr std::size_t kFaultReasonBytesMax = 1024;
 
 }  // namespace

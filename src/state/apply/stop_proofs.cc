@@ -4,6 +4,7 @@
 #include "model/runs/node_faults.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/features.h"
 
 #include <algorithm>
 #include <utility>
@@ -11,8 +12,6 @@
 
 namespace nl::state {
 namespace {
-
-constexpr std::uint64_t kLevelOfOutdatedLosses = 9;
 
 bool can_confirm_stops(const Tables& tables, const Uuid& id) {
     const model::Node* node = tables.nodes.find<NodeById>({id});

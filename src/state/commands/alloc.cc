@@ -9,6 +9,7 @@
 #include "state/apply/node_faults.h"
 #include "state/apply/stop_proofs.h"
 #include "state/commands/deployment.h"
+#include "state/features.h"
 #include "state/queries/replacements.h"
 
 #include <set>
@@ -18,9 +19,6 @@ namespace nl::state::commands {
 namespace {
 
 using model::AllocClientStatus;
-
-/// From this feature level on (state/features.h) the state has the health of every service.
-constexpr std::uint64_t kLevelOfHealth = 5;
 
 void set_if(std::optional<bool>& place, const std::optional<bool>& value) {
     if (value.has_value()) {
@@ -60,9 +58,6 @@ void keep_values(Applying& a, const model::AllocStatus& report, const AllocRow& 
         }
     }
 }
-
-/// From this feature level on, health counts only for the job version that the node has judged.
-constexpr std::uint64_t kLevelOfVersionedHealth = 10;
 
 /// Returns true if the node reported this health before it learned that an update in place has
 /// moved the allocation to a new deployment. Nodes of earlier releases name no job version.
@@ -113,9 +108,6 @@ Box<model::AllocRollout> rollout_after(
     }
     return now;
 }
-
-/// From this feature level on, an allocation that reconnects gives up its follow-up evaluation.
-constexpr std::uint64_t kLevelOfCanceledFollowUps = 9;
 
 /// Cancels a delayed evaluation that no allocation waits for. It would keep a finished job pending.
 void cancel_unused_follow_up(Applying& a, const Uuid& id) {

@@ -8,6 +8,7 @@
 #include "state/commands/alloc.h"
 #include "state/commands/job.h"
 #include "state/commands/job_amendment.h"
+#include "state/features.h"
 #include "state/queries/items.h"
 #include "state/tables.h"
 
@@ -83,7 +84,6 @@ bool has_items_to_resume(
 }
 
 void retry_failed_items(Applying& a, const model::Job& job, const Range<AllocRow>& allocs) {
-    constexpr std::uint64_t kRetryLevel = 12;
     const model::Run* run = run_of_items(a.tables(), job.namespace_, job.id, version_of_job(job));
     if (feature_level(a.tables()) < kRetryLevel || run == nullptr ||
         run->state != model::RunState::Running) {

@@ -14,9 +14,6 @@ class Applying;
 
 namespace nl::state::commands {
 
-/// From this feature level on (state/features.h), a failed deployment may still succeed.
-inline constexpr std::uint64_t kLevelOfRecoveredDeployments = 12;
-
 /// Refusals: unknown or already finished deployment.
 struct DeploymentStatusSet {
     static constexpr CommandType kType = CommandType::DeploymentStatus;

@@ -10,6 +10,7 @@
 #include "state/commands/job_amendment.h"
 #include "state/commands/run.h"
 #include "state/commands/settings.h"
+#include "state/features.h"
 #include "state/launch_times.h"
 #include "state/queries/items.h"
 
@@ -22,9 +23,6 @@ namespace nl::state::commands {
 namespace {
 
 using model::Job;
-
-/// From this feature level on versions that are in use are never pruned (state/features.h).
-constexpr std::uint64_t kLevelOfVersionsInUse = 7;
 
 std::shared_ptr<const Job> find_job(Applying& a, std::string_view ns, std::string_view id) {
     const JobRow* row = a.tables().jobs.find<JobByName>({ns, id});
@@ -79,9 +77,6 @@ Result<void> check_index(
 std::size_t kept_versions(std::uint32_t given) {
     return given != 0 ? given : kKeptJobVersions;
 }
-
-/// From this feature level on, a change that only steers an array amends its version.
-constexpr std::uint64_t kLevelOfAmendments = 9;
 
 using JobVersions = std::vector<std::pair<Slot, std::shared_ptr<const Job>>>;
 

@@ -3,6 +3,7 @@
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/stop_proofs.h"
+#include "state/features.h"
 #include "state/node_class.h"
 
 #include <set>
@@ -12,9 +13,6 @@ namespace nl::state::commands {
 namespace {
 
 using model::Node;
-
-/// From this feature level on classes are written as Nomad writes them (state/features.h).
-constexpr std::uint64_t kDecimalClassLevel = 4;
 
 const Node* find_node(Applying& a, const Uuid& id) {
     return a.tables().nodes.find<NodeById>({id});

@@ -2,6 +2,7 @@
 
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/features.h"
 #include "state/queries/replacements.h"
 
 #include <string_view>
@@ -9,8 +10,6 @@
 
 namespace nl::state::commands {
 namespace {
-
-constexpr std::uint64_t kLevelOfPlannedReplacements = 9;
 
 void stop_replaced(Applying& a, AllocRow row, AllocDetails details, std::string_view description) {
     row.desired = model::AllocDesiredStatus::Stop;

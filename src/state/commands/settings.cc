@@ -13,11 +13,6 @@
 namespace nl::state::commands {
 namespace {
 
-/// From this feature level on configurations tell when they were first set (state/features.h).
-constexpr std::uint64_t kCreatedConfigLevel = 4;
-/// From this feature level on a bootstrap token replaces the token that has its secret.
-constexpr std::uint64_t kReplacedSecretLevel = 7;
-
 /// Replaces the only row of a table.
 template <class Row, class Table>
 void put_only(Applying& a, TableId id, Table& table, Row row, bool is_first = false) {
@@ -95,7 +90,8 @@ Result<void> apply(Applying& a, const ClusterMetaSet& command) {
         (command.feature_level >= kStorageQuotaLevel && !command.region.empty())) {
         row.region = command.region;
     }
-    const bool starts_default_claims = row.feature_level < 7 && command.feature_level >= 7;
+    const bool starts_default_claims = row.feature_level < kLevelOfDefaultClaims &&
+                                       command.feature_level >= kLevelOfDefaultClaims;
     if (row.feature_level < kInstanceRecordsLevel && command.feature_level >= kInstanceRecordsLevel) {
         adopt_instance_records(a.heap(), a.tables());
     }

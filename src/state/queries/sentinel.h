@@ -12,7 +12,7 @@ namespace nl::state {
 
 /// Returns true if all servers support admission policies.
 inline bool has_sentinel_policies(const Snapshot& snapshot) {
-    return feature_level(snapshot) >= 3;
+    return feature_level(snapshot) >= kSentinelLevel;
 }
 
 /// Returns the admission policy with this name, or null if it does not exist.
