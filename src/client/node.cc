@@ -5,7 +5,7 @@
 #include "client/one_writer.h"
 #include "model/allocation/instance_data.h"
 #include "model/runs/steps.h"
-#include "model/runs/submitter.h"
+#include "model/runs/submission.h"
 #include "protocol/node_session.h"
 #include "protocol/node_watches.h"
 
@@ -632,8 +632,7 @@ void Node::report(const AllocRunner& r) {
     status.modify_time = now_.wall.unix_ns;
     const model::TaskGroup* group = group_of(r.alloc());
     const bool is_submitted_item = !r.alloc().run_item.is_null() && group != nullptr &&
-                                   !group->tasks.empty() &&
-                                   group->tasks.front().driver == model::kUserDriver;
+                                   model::runs_as_submitter(*group);
     const bool can_wait = is_submitted_item && !model::is_terminal(status.client_status);
     batcher_.add(std::move(status), can_wait ? now_.instant + kItemProgressDelay : Instant{});
 }

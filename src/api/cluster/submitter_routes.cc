@@ -8,6 +8,7 @@
 #include "api/regions/global_objects.h"
 #include "api/request_bodies.h"
 #include "api/status.h"
+#include "model/answers/submission_responses.h"
 #include "model/runs/steps.h"
 #include "model/runs/submitter.h"
 #include "sched/feasible/quota_use.h"
@@ -19,6 +20,7 @@
 #include "state/queries/quotas.h"
 #include "state/queries/trusted_nodes.h"
 #include "state/uses.h"
+#include "wire/json.h"
 #include "wire/value_json.h"
 
 namespace nl::api {
@@ -41,7 +43,9 @@ state::HeldResources held_by_services(const model::Node& node, const Context& co
 }
 
 /// Adds the node's cores, and the resources that its services leave to batch work.
-void add_batch_capacity(const model::Node& node, const Context& context, Value::Map& out) {
+void add_batch_capacity(
+    const model::Node& node, const Context& context, model::SubmitterNode& out
+) {
     if (!node.node_resources || !node.node_resources->cpu || !node.node_resources->memory) {
         return;
     }
@@ -55,62 +59,57 @@ void add_batch_capacity(const model::Node& node, const Context& context, Value::
         cpu.cpu_shares > 0 ? mhz * cpu.total_cpu_cores / cpu.cpu_shares : 0;
     const std::int64_t unreserved_cores = std::ssize(cpu.reservable_cpu_cores) - held.cores;
     const bool shares_cores = sched::gives_item_cores(context.state, node);
-    std::int64_t gpus = 0;
-    Value::Map gpu_models;
     for (const model::NodeDeviceResource& device : node.node_resources->devices) {
         if (device.type == "gpu") {
-            gpus += std::ssize(device.instances);
-            gpu_models[device.vendor + "/gpu/" + device.name] = std::ssize(device.instances);
+            out.gpus += std::ssize(device.instances);
+            out.gpu_models[device.vendor + "/gpu/" + device.name] = std::ssize(device.instances);
         }
     }
-    out["Cores"] = cpu.total_cpu_cores;
-    out["SharesCores"] = shares_cores;
-    out["HasItemOptions"] = state::has_item_cores(context.state) &&
-                            node.attributes.contains(model::kItemCoresAttribute);
-    out["FreeCores"] = shares_cores ? unreserved_cores : std::min(unreserved_cores, idle_cores);
-    out["FreeMemoryMB"] = capacity.memory.at(place) - held.sum.memory_mb;
-    out["FreeDiskMB"] = capacity.disk.at(place) - held.sum.disk_mb;
-    out["GPUs"] = gpus;
-    out["GPUModels"] = std::move(gpu_models);
+    out.cores = cpu.total_cpu_cores;
+    out.shares_cores = shares_cores;
+    out.has_item_options = state::has_item_cores(context.state) &&
+                           node.attributes.contains(model::kItemCoresAttribute);
+    out.free_cores = shares_cores ? unreserved_cores : std::min(unreserved_cores, idle_cores);
+    out.free_memory_mb = capacity.memory.at(place) - held.sum.memory_mb;
+    out.free_disk_mb = capacity.disk.at(place) - held.sum.disk_mb;
 }
 
-Value submitter_nodes(const Context& context) {
+std::vector<model::SubmitterNode> submitter_nodes(const Context& context) {
     const auto& member = caller_of(context).member;
-    Value::List nodes;
+    std::vector<model::SubmitterNode> nodes;
     for (const model::Node& node : context.state.nodes()) {
         const auto attribute = [&](const char* name) {
             const auto found = node.attributes.find(name);
             return found == node.attributes.end() ? "" : found->second;
         };
-        Value::Map one{
-            {"ID", node.id.str()},
-            {"Name", node.name},
-            {"Hostname", attribute("unique.hostname")},
-            {"NodePool", node.node_pool},
-            {"Ready", node.status == model::NodeStatus::Ready},
-            {"Ineligible", node.scheduling_eligibility != model::NodeEligibility::Eligible},
-            {"Local", node.id == (member ? member->node : context.agent->node_id)},
-            {"Trusted", state::is_trusted_node(context.state, node.id)},
-            {"Group", attribute(model::kTeamGroupAttribute)},
-            {"AgentUID", attribute(model::kAgentUidAttribute)},
-            {"Unenforced", attribute(model::kUnenforcedAttribute)},
-            {"Shares", attribute(model::kSharesAttribute)},
-        };
-        add_batch_capacity(node, context, one);
-        nodes.emplace_back(std::move(one));
+        nodes.push_back({
+            .id = node.id.str(),
+            .name = node.name,
+            .hostname = attribute("unique.hostname"),
+            .node_pool = node.node_pool,
+            .ready = node.status == model::NodeStatus::Ready,
+            .ineligible = node.scheduling_eligibility != model::NodeEligibility::Eligible,
+            .local = node.id == (member ? member->node : context.agent->node_id),
+            .trusted = state::is_trusted_node(context.state, node.id),
+            .group = attribute(model::kTeamGroupAttribute),
+            .agent_uid = attribute(model::kAgentUidAttribute),
+            .unenforced = attribute(model::kUnenforcedAttribute),
+            .shares = attribute(model::kSharesAttribute),
+        });
+        add_batch_capacity(node, context, nodes.back());
     }
     return nodes;
 }
 
 Outcome describe_submitter(const Request&, const PathValues&, const Context& context) {
     NL_TRY_VOID(check_may_submit_here(context));
-    return json_response(wire::write_json(Value::Map{
-        {"Namespace", caller_of(context).acl->own_namespace()}, {"Nodes", submitter_nodes(context)}
+    return json_response(wire::to_json(model::SubmitterInfo{
+        .namespace_ = caller_of(context).acl->own_namespace(), .nodes = submitter_nodes(context)
     }));
 }
 
 Outcome list_node_trust(const Request&, const PathValues&, const Context& context) {
-    return json_response(wire::write_json(submitter_nodes(context)));
+    return json_response(wire::to_json(submitter_nodes(context)));
 }
 
 Result<const model::Node*> node_to_trust(const PathValues& path, const Context& context) {

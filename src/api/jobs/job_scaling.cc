@@ -6,7 +6,7 @@
 #include "api/jobs/job_handlers.h"
 #include "api/status.h"
 #include "model/answers/job_answers.h"
-#include "model/runs/submitter.h"
+#include "model/runs/submission.h"
 #include "state/commands/job.h"
 #include "wire/json.h"
 
@@ -82,7 +82,7 @@ std::optional<Response> scale_problem(
     if (!scale.count) {
         return {};
     }
-    if (!group.tasks.empty() && group.tasks[0].driver == model::kUserDriver) {
+    if (model::runs_as_submitter(group)) {
         return text_response(
             400, "a job of `job submit -here` runs once for each input, and cannot be scaled"
         );

@@ -19,8 +19,8 @@
 #include "api/volumes/engine_queries.h"
 #include "api/volumes/job_volumes.h"
 #include "model/answers/job_answers.h"
+#include "model/runs/submission.h"
 #include "model/runs/submission_numbers.h"
-#include "model/runs/submitted.h"
 #include "state/commands/alloc.h"
 #include "state/commands/eval.h"
 #include "state/commands/job.h"
@@ -288,7 +288,7 @@ Outcome register_with_volumes(
     command.keep_versions = context.agent->job_tracked_versions;
     command.resume = body.resume;
     if (body.resume && old != nullptr && old->status != "dead" && !old->stop &&
-        old->meta.contains(model::kSubmittedMeta) &&
+        model::submission_of(*old).is_submitted &&
         state::feature_level(context.state) < state::kRetryLevel) {
         more.emplace_back(
             "the job is still running, and until the upgrade is final its failed items run again "

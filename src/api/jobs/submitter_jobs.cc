@@ -5,6 +5,7 @@
 #include "api/handling/writing.h"
 #include "base/strings.h"
 #include "model/runs/steps.h"
+#include "model/runs/submission.h"
 #include "model/runs/submission_numbers.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
@@ -86,9 +87,7 @@ Result<void> check_submitter_fields(std::string_view name, const Value& value) {
 
 bool has_user_task(const model::Job& job) {
     return std::ranges::any_of(job.task_groups, [](const model::TaskGroup& group) {
-        return std::ranges::count(
-                   group.tasks, std::string_view(model::kUserDriver), &model::Task::driver
-               ) > 0;
+        return std::ranges::any_of(group.tasks, model::is_submitter_task);
     });
 }
 

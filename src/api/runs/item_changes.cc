@@ -18,14 +18,6 @@
 namespace nl::api {
 namespace {
 
-/// The indexes of the items that were named, by whether the request has had its effect on them.
-struct ItemChanges {
-    std::vector<std::int64_t> changed{};
-    std::vector<std::int64_t> unchanged{};
-
-    NL_FIELDS(ItemChanges, (1, changed), (2, unchanged))
-};
-
 struct ChosenItems {
     /// The version that runs, which has one group.
     std::shared_ptr<const model::Job> job;
@@ -121,7 +113,7 @@ Answering report_item_changes(
     return [items = std::move(items), has_changed = std::move(has_changed)](
                const Context& now, const Applied& applied
            ) -> Outcome {
-        ItemChanges out;
+        model::ItemChanges out;
         for (const server::JobItem& item : items) {
             const bool is_changed = is_item_unfinished(item) && has_changed(now.state, item);
             (is_changed ? out.changed : out.unchanged).push_back(item.index);

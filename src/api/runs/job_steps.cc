@@ -13,7 +13,7 @@
 #include "api/status.h"
 #include "jobspec/step_graph.h"
 #include "model/runs/steps.h"
-#include "model/runs/submitted.h"
+#include "model/runs/submission.h"
 #include "state/commands/children.h"
 #include "state/commands/run.h"
 #include "state/features.h"
@@ -151,7 +151,7 @@ Outcome pause_run(const Request& request, const PathValues& path, const Context&
     const commands::RunControl pause{.run = found->run->id, .pause = !ends};
     const auto job = context.state.job(found->run->namespace_, found->run->job_id);
     // The only step of a submitted array has already started, so the queue must hold its items.
-    const bool holds_items = job != nullptr && job->meta.contains(model::kSubmittedMeta) &&
+    const bool holds_items = job != nullptr && model::submission_of(*job).is_submitted &&
                              job->parent_id.empty() && job->task_groups.size() == 1 &&
                              (ends || job->status != "dead") &&
                              state::has_item_records(context.state);

@@ -9,6 +9,7 @@
 #include "api/runs/held_time.h"
 #include "api/status.h"
 #include "jobspec/step_graph.h"
+#include "model/answers/queue_responses.h"
 #include "model/runs/steps.h"
 #include "model/runs/submission_numbers.h"
 #include "model/runs/submitter.h"
@@ -130,29 +131,8 @@ Outcome list_queue_tenants(
     });
 }
 
-/// What a job's running batch allocations hold on one node.
-struct RunningOnNode {
-    std::string node_name{};
-    std::int64_t allocations{};
-    /// The numbers of its cores, and how much it holds of them together.
-    std::vector<std::int64_t> cores{};
-    std::int64_t millicores{};
-    std::vector<std::string> gpus{};
-    /// When the oldest was placed, and when the last reaches its time limit, or 0 if one has none.
-    std::int64_t start_time{};
-    std::int64_t deadline{};
-
-    NL_FIELDS(
-        RunningOnNode,
-        (1, node_name),
-        (2, allocations),
-        (3, cores),
-        (4, millicores),
-        (5, gpus),
-        (6, start_time),
-        (7, deadline)
-    )
-};
+using model::RunningJob;
+using model::RunningOnNode;
 
 /// Returns when the allocation reaches its time limit, or 0.
 std::int64_t deadline_of_alloc(const state::AllocView& alloc) {
@@ -201,35 +181,6 @@ void add_to_node(const state::AllocView& alloc, RunningOnNode& node) {
     std::ranges::sort(node.cores);
     node.cores.erase(std::ranges::unique(node.cores).begin(), node.cores.end());
 }
-
-/// A job's running batch allocations, and what they hold together, in MHz and MiB.
-struct RunningJob {
-    std::string namespace_{};
-    std::string job_id{};
-    std::string submitter_name{};
-    std::int64_t allocations{};
-    std::int64_t cpu{};
-    std::int64_t memory_mb{};
-    /// When the oldest of them was placed, in nanoseconds since the epoch.
-    std::int64_t start_time{};
-    /// By node ID.
-    Map<RunningOnNode> nodes{};
-    /// See model/runs/submission_numbers.h.
-    std::int64_t number{};
-
-    NL_FIELDS(
-        RunningJob,
-        (1, namespace_),
-        (2, job_id),
-        (3, submitter_name),
-        (4, allocations),
-        (5, cpu),
-        (6, memory_mb),
-        (7, start_time),
-        (8, nodes),
-        (9, number)
-    )
-};
 
 Result<Look> running_jobs(const Context& c, const Query& query) {
     std::map<std::pair<std::string_view, std::string_view>, RunningJob> by_job;

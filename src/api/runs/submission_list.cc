@@ -6,10 +6,10 @@
 #include "api/runs/submissions.h"
 #include "api/status.h"
 #include "base/strings.h"
+#include "model/answers/submission_responses.h"
+#include "model/runs/submission.h"
 #include "model/runs/submission_numbers.h"
-#include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
-#include "sched/place/submitter_items.h"
 #include "server/runs/job_items.h"
 #include "wire/json.h"
 
@@ -20,64 +20,7 @@
 namespace nl::api {
 namespace {
 
-/// Times are nanoseconds since the epoch. The resources are those of each item.
-struct ListedSubmission {
-    std::string id{};
-    std::string namespace_{};
-    std::string owner{};
-    std::int64_t number{};
-    StringMap labels{};
-    std::int64_t submit_time{};
-    /// 0 until it has ended.
-    std::int64_t end_time{};
-    std::string node_pool{};
-    std::string directory{};
-    std::int64_t cores{};
-    std::int64_t millicores{};
-    std::int64_t memory_mb{};
-    std::int64_t gpus{};
-    Duration time_limit{};
-    std::int64_t max_parallel{};
-    bool is_array{};
-    /// These five are as in server::JobItems.
-    std::string status{};
-    std::string reason{};
-    bool held{};
-    bool waits_for_dependency{};
-    std::int64_t total{};
-    /// The items that do not wait. Thousands may wait, so those have only an index and an input.
-    std::vector<server::JobItem> items{};
-    std::vector<std::int64_t> waiting{};
-    std::vector<std::string> waiting_inputs{};
-
-    NL_FIELDS(
-        ListedSubmission,
-        (1, id),
-        (2, namespace_),
-        (3, owner),
-        (4, number),
-        (5, labels),
-        (6, submit_time),
-        (7, end_time),
-        (8, node_pool),
-        (9, directory),
-        (10, cores),
-        (11, millicores),
-        (12, memory_mb),
-        (13, gpus),
-        (14, time_limit),
-        (15, max_parallel),
-        (16, is_array),
-        (17, status),
-        (18, reason),
-        (19, held),
-        (20, waits_for_dependency),
-        (21, total),
-        (22, items),
-        (23, waiting),
-        (24, waiting_inputs)
-    )
-};
+using model::ListedSubmission;
 
 struct SubmissionFilter {
     /// Empty for all.
@@ -118,7 +61,7 @@ Result<SubmissionFilter> read_submission_filter(const Request& request) {
 bool has_wanted_number(const model::Job& job, const SubmissionFilter& filter) {
     const model::ItemNumbers own = model::item_numbers(job);
     // Any other job may have that key in its meta.
-    if (own.first == 0 || std::ranges::none_of(job.task_groups, sched::runs_as_submitter)) {
+    if (own.first == 0 || std::ranges::none_of(job.task_groups, model::runs_as_submitter)) {
         return false;
     }
     const auto next = filter.numbers.lower_bound(own.first);
@@ -143,22 +86,15 @@ void add_submitted_settings(const model::Job& job, ListedSubmission& out) {
     out.id = job.id;
     out.namespace_ = job.namespace_;
     out.owner = model::namespace_owner(job.namespace_);
-    for (const auto& [key, value] : job.meta) {
-        if (key.starts_with(model::kLabelMetaPrefix)) {
-            out.labels.emplace(key.substr(model::kLabelMetaPrefix.size()), value);
-        }
-    }
+    model::Submission submission = model::submission_of(job);
+    out.labels = std::move(submission.labels);
+    out.directory = std::move(submission.directory);
     out.submit_time = job.submit_time;
     out.node_pool = job.node_pool;
     out.time_limit = group.max_run_duration.value_or(Duration{});
     out.max_parallel = group.max_parallel;
-    out.is_array = !group.each.is_null();
-    const model::Task& task = group.tasks.at(0);
-    if (const auto directory = task.config.find("directory");
-        directory != task.config.end() && directory->second.as_string() != nullptr) {
-        out.directory = *directory->second.as_string();
-    }
-    if (const auto& resources = task.resources) {
+    out.is_array = submission.is_array;
+    if (const auto& resources = group.tasks.at(0).resources) {
         out.cores = resources->cores;
         out.millicores = resources->millicores;
         out.memory_mb = std::max(resources->memory_mb, resources->memory_max_mb);

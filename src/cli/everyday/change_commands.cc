@@ -2,7 +2,7 @@
 #include "base/shell_quote.h"
 #include "cli/everyday/forward.h"
 #include "cli/everyday/target.h"
-#include "model/runs/submitted.h"
+#include "cli/submit/read_submission.h"
 
 #include <algorithm>
 #include <set>
@@ -47,7 +47,7 @@ std::vector<std::vector<std::string>> restart_selections(const CommandTarget& ta
 Result<void> check_is_restartable(const Context& context, const CommandTarget& target) {
     const Doc job(target.job);
     const std::string id = shell_word(target.id);
-    if (job["Status"].text() == "dead" && !job["Meta"][model::kSubmittedMeta].is_null() &&
+    if (job["Status"].text() == "dead" && read_submission(job).is_submitted &&
         !context.on("reschedule")) {
         return failure(
             "Job \"{}\" has ended. To run the items that did not succeed: {} submit -resume {}",

@@ -2,8 +2,8 @@
 
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/provenance.h"
+#include "cli/submit/read_submission.h"
 #include "detect/application.h"
-#include "model/runs/submitted.h"
 #include "model/volume_backup.h"
 
 #include <algorithm>
@@ -40,8 +40,7 @@ Result<StringMap> other_volume_users(Api& api, const std::string& id) {
         const std::string other = entry["ID"].text();
         const bool is_own = other == id || other.starts_with(id + "/run-");
         // A child has its parent's volumes, and a submitted command has none.
-        if (is_own || !entry["ParentID"].text().empty() ||
-            !entry["Meta"][model::kSubmittedMeta].is_null()) {
+        if (is_own || !entry["ParentID"].text().empty() || read_submission(entry).is_submitted) {
             continue;
         }
         NL_TRY_OR(const Value job, api.find({"job", other}), "Error reading job \"{}\"", other);

@@ -3,12 +3,14 @@
 #include "base/bytes.h"
 #include "cli/everyday/target.h"
 #include "cli/output/tables.h"
+#include "cli/requests/decode.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/wait.h"
 #include "cli/runs/item_order.h"
 #include "cli/runs/raw_logs.h"
 #include "cli/runs/since.h"
 #include "cli/usage/usage_errors.h"
+#include "model/answers/item_responses.h"
 #include "model/deleted_logs.h"
 
 #include <algorithm>
@@ -107,17 +109,14 @@ private:
     /// Of a batch job, only the latest run counts, and its items are named by their inputs.
     void load_failed_items(Doc allocs) {
         // Services and servers of earlier releases have no items.
-        const auto answer = api_.get({"job", job_, "items"});
+        const auto answer = decode_response<model::JobItems>(api_.get({"job", job_, "items"}));
         if (!answer) {
             note_failure(answer.error());
             return;
         }
-        const Doc run(*answer);
-        std::map<std::string, Doc> by_name;
-        for (const Doc item : run["Items"].list()) {
-            by_name.emplace(
-                fmt::format("{}.{}[{}]", job_, item["Group"].text(), item["Index"].integer()), item
-            );
+        std::map<std::string, const model::JobItem*> by_name;
+        for (const model::JobItem& item : answer->items) {
+            by_name.emplace(fmt::format("{}.{}[{}]", job_, item.group, item.index), &item);
         }
         for (const Doc alloc : allocs.list()) {
             const auto item = by_name.find(alloc["Name"].text());
@@ -125,11 +124,11 @@ private:
                 continue;
             }
             const std::string id = alloc["ID"].text();
-            const bool has_timed_out = item->second["AllocID"].text() == id &&
-                                       item->second["Outcome"].text() == "timed out";
+            const bool has_timed_out =
+                item->second->alloc_id.str() == id && item->second->outcome == "timed out";
             failed_[id] = (failed_[id] || has_timed_out) &&
-                          alloc["JobVersion"].integer() == run["JobVersion"].integer();
-            const std::string input = item->second["Input"].text();
+                          std::cmp_equal(alloc["JobVersion"].integer(), answer->job_version);
+            const std::string& input = item->second->input;
             if (!input.empty() && input.size() <= kInputLabelMax && !input.contains('\n')) {
                 names_[id] = fmt::format("{}[{}]", alloc["TaskGroup"].text(), input);
             }

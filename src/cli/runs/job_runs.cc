@@ -8,8 +8,8 @@
 #include "cli/runs/run_view.h"
 #include "cli/runs/since.h"
 #include "cli/runs/usage_totals.h"
+#include "cli/submit/read_submission.h"
 #include "model/allocation/allocation.h"
-#include "model/runs/submitted.h"
 
 #include <algorithm>
 #include <map>
@@ -252,10 +252,9 @@ Result<int> run_job_pause(Context& context, Api& api) {
         "Error pausing the run"
     );
     NL_TRY(const Value spec, api.find_if_allowed({"job", job}));
-    const bool is_submitted_array = !Doc(spec)["Meta"][model::kSubmittedMeta].is_null() &&
-                                    Doc(spec)["ParentID"].text().empty() &&
-                                    Doc(spec)["TaskGroups"].list().size() == 1 &&
-                                    Doc(spec)["Status"].text() != "dead";
+    const bool is_submitted_array =
+        read_submission(spec).is_submitted && Doc(spec)["ParentID"].text().empty() &&
+        Doc(spec)["TaskGroups"].list().size() == 1 && Doc(spec)["Status"].text() != "dead";
     if (is_submitted_array && !ends) {
         // Older servers hold no item of a paused run.
         return pause_array(context, api, job, false);

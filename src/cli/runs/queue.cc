@@ -1,7 +1,10 @@
 #include "cli/runs/queue.h"
 
 #include "cli/output/tables.h"
+#include "cli/requests/decode.h"
 #include "cli/runs/running_jobs.h"
+#include "model/answers/item_responses.h"
+#include "model/answers/queue_responses.h"
 #include "model/runs/submitter.h"
 
 #include <cmath>
@@ -12,19 +15,19 @@ namespace {
 constexpr std::size_t kWaitingRowsMax = 100;
 constexpr std::int64_t kQueueRowsDefault = 25;
 
-std::string reservation_text(const Context& context, Doc job) {
-    if (job["Standing"].text() == "unfit") {
+std::string reservation_text(const Context& context, const model::QueuedJob& job) {
+    if (job.standing == "unfit") {
         return " (it cannot fit, even when the running batch jobs end)";
     }
-    if (const std::string holder = job["HeldBy"].text(); !holder.empty()) {
-        const std::string ns = job["HeldByNamespace"].text();
-        return ns == job["Namespace"].text() ? fmt::format(" ({})", holder)
-                                             : fmt::format(" ({} in namespace {})", holder, ns);
+    if (const std::string holder = job.held_by; !holder.empty()) {
+        const std::string ns = job.held_by_namespace;
+        return ns == job.namespace_ ? fmt::format(" ({})", holder)
+                                    : fmt::format(" ({} in namespace {})", holder, ns);
     }
-    if (!job["Reserved"].flag()) {
+    if (!job.reserved) {
         return "";
     }
-    const WallTime start{job["ExpectedStart"].integer()};
+    const WallTime start{job.expected_start};
     return start <= context.env().now()
                ? " (capacity is reserved)"
                : fmt::format(" (capacity is reserved from {})", context.time(start));
@@ -59,26 +62,27 @@ Result<int> run_queue_jobs(Context& context, Api& api) {
     if (context.wants_object()) {
         return context.print_object(jobs);
     }
-    if (Doc(jobs).list().empty()) {
+    NL_TRY(const auto waiting, decode_rows<model::QueuedJob>(jobs));
+    if (waiting.empty()) {
         context.line("No jobs are waiting");
         return 0;
     }
     std::vector<Row> rows{
         {"Position", "ID", "Namespace", "Priority", "Allocations", "Submitted", "Waiting For"}
     };
-    for (const Doc job : Doc(jobs).list()) {
+    for (const model::QueuedJob& job : waiting) {
         rows.push_back(
-            {job["Position"].integer_text(),
-             job["JobID"].text(),
-             job["Namespace"].text(),
-             job["Priority"].integer_text(),
-             job["Allocations"].integer_text(),
-             context.ago(job["SubmitTime"]),
-             job["WaitsFor"].text() + reservation_text(context, job)}
+            {std::to_string(job.position),
+             job.job_id,
+             job.namespace_,
+             std::to_string(job.priority),
+             std::to_string(job.allocations),
+             context.ago(Value(job.submit_time)),
+             job.waits_for + reservation_text(context, job)}
         );
     }
     context.ui().line(table(rows));
-    if (std::ssize(Doc(jobs).list()) == limit) {
+    if (std::ssize(waiting) == limit) {
         context.ui().warn(fmt::format(
             "Only the first {} are shown. Use -limit for more, or `{} queue tenants` for totals.",
             limit,
@@ -105,15 +109,16 @@ Result<int> run_queue_tenants(Context& context, Api& api) {
          "Share",
          "Recent Share"}
     };
-    for (const Doc tenant : Doc(tenants).list()) {
-        if (tenant["WaitingJobs"].integer() + tenant["Running"].integer() > 0) {
+    NL_TRY(const auto all, decode_rows<model::QueueTenant>(tenants));
+    for (const model::QueueTenant& tenant : all) {
+        if (tenant.waiting_jobs + tenant.running > 0) {
             rows.push_back(
-                {tenant["Namespace"].text(),
-                 tenant["WaitingJobs"].integer_text(),
-                 tenant["Waiting"].integer_text(),
-                 tenant["Running"].integer_text(),
-                 fmt::format("{}%", std::lround(100 * tenant["Share"].number())),
-                 fmt::format("{}%", std::lround(100 * tenant["RecentShare"].number()))}
+                {tenant.namespace_,
+                 std::to_string(tenant.waiting_jobs),
+                 std::to_string(tenant.waiting),
+                 std::to_string(tenant.running),
+                 fmt::format("{}%", std::lround(100 * tenant.share)),
+                 fmt::format("{}%", std::lround(100 * tenant.recent_share))}
             );
         }
     }
@@ -129,13 +134,15 @@ bool is_parent_job(Doc stub) {
 
 void show_queue_position(Context& context, Api& api, const std::string& job_id) {
     // Servers of earlier releases have no such route.
-    const Value jobs = api.get_for_display({"queue", "jobs"}, {{"job", job_id}});
-    for (const Doc job : Doc(jobs).list()) {
-        if (job["JobID"].text() == job_id) {
+    const auto jobs = for_display(
+        decode_rows<model::QueuedJob>(api.get_for_display({"queue", "jobs"}, {{"job", job_id}}))
+    );
+    for (const model::QueuedJob& job : jobs) {
+        if (job.job_id == job_id) {
             context.ui().section("Queue");
             context.ui().line(key_values(
-                {{"Position", job["Position"].integer_text()},
-                 {"Waiting For", job["WaitsFor"].text() + reservation_text(context, job)}}
+                {{"Position", std::to_string(job.position)},
+                 {"Waiting For", job.waits_for + reservation_text(context, job)}}
             ));
         }
     }
@@ -192,8 +199,10 @@ Result<int> pause_array(Context& context, Api& api, const std::string& job, bool
         "Error {} the job",
         ends ? "resuming" : "pausing"
     );
-    const Value items = ends ? Value() : api.get_for_display({"job", job, "items"});
-    if (!items.is_null() && Doc(items)["Waiting"].integer() == 0) {
+    const model::JobItems items = for_display(decode_response<model::JobItems>(
+        ends ? Value() : api.get_for_display({"job", job, "items"})
+    ));
+    if (!items.status.empty() && items.waiting == 0) {
         context.ui().warn("The pause holds nothing, because no item is waiting to start.");
     }
     context.line(

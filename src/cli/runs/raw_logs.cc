@@ -4,7 +4,9 @@
 #include "cli/follow/task_log.h"
 #include "cli/output/one_line.h"
 #include "cli/output/tables.h"
+#include "cli/requests/decode.h"
 #include "cli/submit/item_watcher.h"
+#include "cli/submit/read_submission.h"
 
 #include <algorithm>
 
@@ -14,10 +16,6 @@ namespace {
 constexpr std::int64_t kMissingOutputsNamedMax = 10;
 constexpr std::size_t kRawInputWidth = 100;
 
-bool has_item_ended(Doc item) {
-    return item["Outcome"].text() != "waiting" && item["Outcome"].text() != "running";
-}
-
 class RawLogPrinter {
 public:
     RawLogPrinter(const Context& context, Api& api, const std::string& id, Doc job)
@@ -25,6 +23,7 @@ public:
           api_(api),
           id_(id),
           job_(job),
+          submission_(read_submission(job)),
           stream_(context.on("stderr") ? "stderr" : "stdout"),
           watcher_(context, api, id, [&context](const std::string& line) {
               context.env().err(line + "\n");
@@ -34,9 +33,8 @@ public:
     Result<int> run(const std::vector<std::string>& groups) {
         NL_TRY(items_, watcher_.all());
         std::int64_t selected = 0;
-        for (std::size_t position = 0; position < Doc(items_)["Items"].list().size(); ++position) {
-            if (groups.empty() ||
-                std::ranges::count(groups, item_at(position)["Group"].text()) > 0) {
+        for (std::size_t position = 0; position < items_.items.size(); ++position) {
+            if (groups.empty() || std::ranges::count(groups, item_at(position).group) > 0) {
                 NL_TRY_VOID(print_item(position));
                 ++selected;
             }
@@ -60,20 +58,22 @@ public:
     }
 
 private:
-    Doc item_at(std::size_t position) const { return Doc(items_)["Items"].at(position); }
+    const model::JobItem& item_at(std::size_t position) const { return items_.items.at(position); }
 
-    Result<std::string> task_of(Doc item) const {
+    Result<std::string> task_of(const model::JobItem& item) const {
         for (const Doc group : job_["TaskGroups"].list()) {
-            if (group["Name"].text() != item["Group"].text()) {
+            if (group["Name"].text() != item.group) {
                 continue;
             }
             const Doc first = group["Tasks"].at(0);
-            if (const std::string file = first["Config"][stream_ + "_file"].text(); !file.empty()) {
+            const std::string& file =
+                stream_ == "stdout" ? submission_.stdout_file : submission_.stderr_file;
+            if (!file.empty()) {
                 return failure(
                     "job {} writes that output to \"{}\" in {}: read the files instead",
                     id_,
                     file,
-                    first["Config"]["directory"].text()
+                    submission_.directory
                 );
             }
             if (group["Tasks"].list().size() == 1 && !context_.flags().given("task")) {
@@ -85,7 +85,7 @@ private:
                 }
             }
         }
-        return failure("-raw needs -task with a task of the group {}", item["Group"].text());
+        return failure("-raw needs -task with a task of the group {}", item.group);
     }
 
     Result<void> print_item(std::size_t position) {
@@ -94,18 +94,16 @@ private:
         if (context_.on("f")) {
             NL_TRY(printed, follow(position, task));
         }
-        const Doc item = item_at(position);
+        const model::JobItem item = item_at(position);
         if (!printed) {
             printed = print_attempt(item, task);
         }
-        failed_ += has_item_ended(item) && item["Outcome"].text() != "succeeded" ? 1 : 0;
+        failed_ += item.has_ended() && item.outcome != "succeeded" ? 1 : 0;
         if (!*printed && ++missing_ <= kMissingOutputsNamedMax) {
             context_.error(
                 "The output of {} is missing: {}.",
                 one_line(
-                    item["Input"].text_or(
-                        fmt::format("{}[{}]", item["Group"].text(), item["Index"].integer())
-                    ),
+                    item.input.empty() ? fmt::format("{}[{}]", item.group, item.index) : item.input,
                     kRawInputWidth
                 ),
                 printed->error().message
@@ -124,14 +122,13 @@ private:
         };
         std::unique_ptr<LogRelay> relay;
         std::string followed;
-        while (!has_item_ended(item_at(position))) {
-            const Doc item = item_at(position);
-            const bool has_started =
-                item["Outcome"].text() == "running" && item["StartTime"].integer() != 0;
-            if (has_started && item["AllocID"].text() != followed) {
+        while (!item_at(position).has_ended()) {
+            const model::JobItem item = item_at(position);
+            const bool has_started = item.outcome == "running" && item.start_time != 0;
+            if (has_started && item.alloc_id.str() != followed) {
                 relay.reset();
                 if (copied == 0) {
-                    followed = item["AllocID"].text();
+                    followed = item.alloc_id.str();
                     relay = std::make_unique<LogRelay>(
                         context_,
                         api_.settings(),
@@ -143,8 +140,12 @@ private:
                 }
             }
             NL_TRY_VOID(watcher_.next());
-            NL_TRY_OR(items_, api_.get({"job", id_, "items"}), "Error reading the job's items");
-            if (position >= Doc(items_)["Items"].list().size()) {
+            NL_TRY_OR(
+                items_,
+                decode_response<model::JobItems>(api_.get({"job", id_, "items"})),
+                "Error reading the job's items"
+            );
+            if (position >= items_.items.size()) {
                 return failure("job {} was replaced while its output was being printed", id_);
             }
         }
@@ -152,8 +153,8 @@ private:
         if (copied == 0) {
             return std::nullopt;
         }
-        const Doc item = item_at(position);
-        if (item["AllocID"].text() != followed || copied > size_of_output(item).value_or(copied)) {
+        const model::JobItem item = item_at(position);
+        if (item.alloc_id.str() != followed || copied > size_of_output(item).value_or(copied)) {
             return Result<void>(
                 failure("a part of an earlier attempt was printed, so read it again without -f")
             );
@@ -170,24 +171,22 @@ private:
                                                             : LogSink([](std::string_view) {});
     }
 
-    std::optional<std::int64_t> size_of_output(Doc item) const {
-        const bool is_known =
-            stream_ == "stdout" && has_item_ended(item) && !item["StdoutBytes"].is_null();
-        return is_known ? std::optional(item["StdoutBytes"].integer()) : std::nullopt;
+    std::optional<std::int64_t> size_of_output(const model::JobItem& item) const {
+        return stream_ == "stdout" && item.has_ended() ? item.stdout_bytes : std::nullopt;
     }
 
-    Result<void> check_size(Doc item, std::int64_t copied) const {
+    Result<void> check_size(const model::JobItem& item, std::int64_t copied) const {
         if (const std::int64_t size = size_of_output(item).value_or(copied); size != copied) {
             return failure("its node has only {} of {} bytes", copied, size);
         }
         return {};
     }
 
-    Result<void> print_attempt(Doc item, const std::string& task) {
-        if (item["Outcome"].text() == "waiting") {
+    Result<void> print_attempt(const model::JobItem& item, const std::string& task) {
+        if (item.outcome == "waiting") {
             return failure("it has yet to run; pass -f to wait for it");
         }
-        if (item["StartTime"].integer() == 0) {
+        if (item.start_time == 0) {
             return failure("it has not started");
         }
         // A node retains no empty logs, and a log may begin with an attempt that a reboot ended.
@@ -196,7 +195,7 @@ private:
             return {};
         }
         std::int64_t copied = 0;
-        LogCursor cursor({item["AllocID"].text(), task, stream_}, size);
+        LogCursor cursor({item.alloc_id.str(), task, stream_}, size);
         NL_TRY_VOID(cursor.copy(context_.env(), api_, false, [&](std::string_view bytes) {
             copied += std::ssize(bytes);
             context_.env().out(bytes);
@@ -205,7 +204,7 @@ private:
             return failure("a node keeps only the newest log files; write large output with -stdout"
             );
         }
-        if (!has_item_ended(item)) {
+        if (!item.has_ended()) {
             return failure("it is still running; pass -f to wait for it");
         }
         return check_size(item, copied);
@@ -215,9 +214,10 @@ private:
     Api& api_;
     const std::string id_;
     const Doc job_;
+    const model::Submission submission_;
     const std::string stream_;
     ItemWatcher watcher_;
-    Value items_;
+    model::JobItems items_;
     std::int64_t missing_{};
     std::int64_t failed_{};
 };

@@ -1,8 +1,10 @@
 #include "cli/runs/running_jobs.h"
 
 #include "cli/output/format.h"
+#include "cli/requests/decode.h"
 #include "cli/requests/lookup.h"
 #include "drivers/fingerprint/cpu.h"
+#include "model/answers/queue_responses.h"
 #include "model/job/resources.h"
 
 namespace nl::cli {
@@ -11,16 +13,13 @@ namespace {
 constexpr std::int64_t kRunningJobsMax = 10'000;
 
 /// Returns "0-3", or "2 (0.5)" for a part of those cores. Work without cores shares all of them.
-std::string held_cores(Doc node) {
-    std::vector<std::int64_t> cores;
-    for (const Doc core : node["Cores"].list()) {
-        cores.push_back(core.integer());
-    }
+std::string held_cores(const model::RunningOnNode& node) {
+    const std::vector<std::int64_t>& cores = node.cores;
     if (cores.empty()) {
         return "shared";
     }
     const std::string list = drivers::format_cpu_list(cores);
-    const std::int64_t millicores = node["Millicores"].integer();
+    const std::int64_t millicores = node.millicores;
     return millicores < std::ssize(cores) * model::kMillicoresPerCore
                ? fmt::format(
                      "{} ({})", list, static_cast<double>(millicores) / model::kMillicoresPerCore
@@ -55,22 +54,22 @@ Result<int> show_running_jobs(Context& context, Api& api, Query query) {
     std::vector<Row> rows{
         {"ID", "Namespace", "User", "Node", "Items", "Cores", "GPUs", "Started", "Until"}
     };
-    for (const Doc job : jobs) {
-        if (job["Nodes"].is_null()) {
+    NL_TRY(const auto running, decode_rows<model::RunningJob>(Value(jobs)));
+    for (const model::RunningJob& job : running) {
+        if (job.nodes.empty()) {
             return failure("the servers are too old for -running: upgrade them");
         }
-        for (const auto& [id, value] : job["Nodes"].map()) {
-            const Doc node(value);
+        for (const auto& [id, node] : job.nodes) {
             rows.push_back(
-                {job["JobID"].text(),
-                 job["Namespace"].text(),
-                 job["SubmitterName"].text(),
-                 node["NodeName"].text(),
-                 node["Allocations"].integer_text(),
+                {job.job_id,
+                 job.namespace_,
+                 job.submitter_name,
+                 node.node_name,
+                 std::to_string(node.allocations),
                  held_cores(node),
-                 join(texts(node["GPUs"].list()), ","),
-                 context.ago(node["StartTime"]),
-                 node["Deadline"].integer() > 0 ? context.time(node["Deadline"]) : "no limit"}
+                 join(node.gpus, ","),
+                 context.ago(Value(node.start_time)),
+                 node.deadline > 0 ? context.time(WallTime{node.deadline}) : "no limit"}
             );
         }
     }

@@ -4,8 +4,10 @@
 #include "base/strings.h"
 #include "cli/output/format.h"
 #include "cli/output/one_line.h"
+#include "cli/requests/decode.h"
+#include "cli/submit/read_submission.h"
+#include "model/answers/item_responses.h"
 #include "model/runs/placeholders.h"
-#include "model/runs/submitted.h"
 
 #include <algorithm>
 
@@ -33,8 +35,8 @@ std::string with_placeholders(std::string text) {
 }
 
 /// Returns the command as its user would type it, without the shell that `job submit` has added.
-std::string submitted_command(Doc job, Doc config, bool is_array) {
-    const bool is_here = !config["directory"].is_null();
+std::string submitted_command(const model::Submission& submission, Doc config) {
+    const bool is_here = submission.runs_as_submitter;
     std::vector<std::string> words = texts(config[is_here ? "shell" : "entrypoint"].list());
     if (!config["command"].is_null()) {
         words.push_back(config["command"].text());
@@ -43,7 +45,7 @@ std::string submitted_command(Doc job, Doc config, bool is_array) {
         words.push_back(word.text());
     }
     for (std::string& word : words) {
-        word = is_array ? with_placeholders(word) : word;
+        word = submission.is_array ? with_placeholders(word) : word;
         word = is_here ? word : strings::replace_all(word, "$${", "${");
     }
     constexpr std::ptrdiff_t kShellWords = 3;
@@ -65,17 +67,19 @@ std::string submitted_command(Doc job, Doc config, bool is_array) {
     }
     if (config["has_script"].flag() && !words.empty()) {
         // The script is stored with the environment, and this word only holds its place.
+        const auto name = submission.labels.find("command");
         words.front() =
-            job["Meta"][std::string(model::kLabelMetaPrefix) + "command"].text_or("<script>");
+            name == submission.labels.end() || name->second.empty() ? "<script>" : name->second;
     }
     return join(words, " ");
 }
 
 void show_running_inputs(const Context& context, Api& api, const std::string& id) {
-    const Value items = api.get_for_display({"job", id, "items"});
-    std::vector<Doc> running;
-    for (const Doc item : Doc(items)["Items"].list()) {
-        if (item["Outcome"].text() == "running") {
+    const model::JobItems items =
+        for_display(decode_response<model::JobItems>(api.get_for_display({"job", id, "items"})));
+    std::vector<model::JobItem> running;
+    for (const model::JobItem& item : items.items) {
+        if (item.outcome == "running") {
             running.push_back(item);
         }
     }
@@ -83,18 +87,18 @@ void show_running_inputs(const Context& context, Api& api, const std::string& id
         return;
     }
     // A stuck item comes first, and one that has not started last.
-    std::ranges::stable_sort(running, {}, [](Doc item) {
-        const std::int64_t start = item["StartTime"].integer();
+    std::ranges::stable_sort(running, {}, [](const model::JobItem& item) {
+        const std::int64_t start = item.start_time;
         return start > 0 ? start : INT64_MAX;
     });
     const std::size_t shown =
         context.on("verbose") ? running.size() : std::min(running.size(), kRunningInputsMax);
     std::vector<Row> rows{{"Input", "Started", "Allocation"}};
-    for (const Doc item : std::span(running).first(shown)) {
+    for (const model::JobItem& item : std::span(running).first(shown)) {
         rows.push_back(
-            {without_controls(item["Input"].text()),
-             item["StartTime"].integer() > 0 ? context.ago(item["StartTime"]) : "not yet",
-             short_id(item["AllocID"].text(), context.id_length())}
+            {without_controls(item.input),
+             item.start_time > 0 ? context.ago(Value(item.start_time)) : "not yet",
+             short_id(item.alloc_id.str(), context.id_length())}
         );
     }
     context.ui().section("Running Inputs");
@@ -107,22 +111,22 @@ void show_running_inputs(const Context& context, Api& api, const std::string& id
 }  // namespace
 
 void show_submission(const Context& context, Api& api, Doc job) {
-    if (job["Meta"][model::kSubmittedMeta].is_null() || job["TaskGroups"].list().size() != 1) {
+    const model::Submission submission = read_submission(job);
+    if (!submission.is_submitted || job["TaskGroups"].list().size() != 1) {
         return;
     }
     const Doc group = job["TaskGroups"].at(0);
     const Doc config = group["Tasks"].at(0)["Config"];
-    const bool is_array = !group["Each"].is_null();
-    Pairs pairs{{"Command", without_controls(submitted_command(job, config, is_array))}};
-    if (const std::string directory = config["directory"].text(); !directory.empty()) {
-        pairs.emplace_back("Directory", without_controls(directory));
+    Pairs pairs{{"Command", without_controls(submitted_command(submission, config))}};
+    if (!submission.directory.empty()) {
+        pairs.emplace_back("Directory", without_controls(submission.directory));
     }
     if (const Duration limit{group["MaxRunDuration"].integer()}; limit.ns > 0) {
         pairs.emplace_back("Time Limit", short_duration(limit));
     }
     context.ui().section("Submission");
     context.ui().line(key_values(pairs));
-    if (is_array && job["Status"].text() != "dead") {
+    if (submission.is_array && job["Status"].text() != "dead") {
         show_running_inputs(context, api, job["ID"].text());
     }
 }

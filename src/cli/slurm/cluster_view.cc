@@ -1,5 +1,8 @@
 #include "cli/slurm/cluster_view.h"
 
+#include "cli/requests/decode.h"
+#include "model/answers/queue_responses.h"
+#include "model/answers/submission_responses.h"
 #include "model/job/resources.h"
 #include "model/runs/submitter.h"
 
@@ -16,12 +19,12 @@ namespace {
 constexpr std::size_t kNumbersInQueryMax = 300;
 constexpr const char* kQueueRowsMax = "10000";
 
-std::int64_t whole_seconds(Doc nanoseconds) {
-    return nanoseconds.integer() / seconds(1).ns;
+std::int64_t whole_seconds(std::int64_t nanoseconds) {
+    return nanoseconds / seconds(1).ns;
 }
 
-std::int64_t whole_cores(Doc millicores) {
-    return (millicores.integer() + model::kMillicoresPerCore - 1) / model::kMillicoresPerCore;
+std::int64_t whole_cores(std::int64_t millicores) {
+    return (millicores + model::kMillicoresPerCore - 1) / model::kMillicoresPerCore;
 }
 
 std::string uid_of_user(const std::string& name) {
@@ -29,7 +32,7 @@ std::string uid_of_user(const std::string& name) {
     return account != nullptr ? std::to_string(account->pw_uid) : name;
 }
 
-slurm::State slurm_state(Doc item) {
+slurm::State slurm_state(const model::JobItem& item) {
     using slurm::State;
     static const Map<State> kStates{
         {"waiting", State::Pending},
@@ -41,104 +44,128 @@ slurm::State slurm_state(Doc item) {
         {"stopped", State::Cancelled},
         {"cancelled", State::Cancelled},
     };
-    const auto found = kStates.find(item["Outcome"].text());
+    const auto found = kStates.find(item.outcome);
     const State state = found == kStates.end() ? State::Failed : found->second;
-    return state == State::Running && item["Stopping"].flag() ? State::Completing : state;
+    return state == State::Running && item.stopping ? State::Completing : state;
 }
 
 /// Only the inputs of sbatch are indexes. The items of other arrays are numbered from 0.
-slurm::Item waiting_item(const slurm::Job& job, Doc position, Doc input) {
-    const std::int64_t place = position.integer();
-    const auto index = job.labels.has("sbatch") ? slurm::parse_number(input.text()) : std::nullopt;
+slurm::Item waiting_item(const slurm::Job& job, std::int64_t place, const std::string& input) {
+    const auto index = job.labels.has("sbatch") ? slurm::parse_number(input) : std::nullopt;
     return {.number = job.number + place, .position = place, .index = index.value_or(place)};
 }
 
-slurm::Item listed_item(const slurm::Job& job, Doc row, Doc item) {
-    slurm::Item out = waiting_item(job, item["Index"], item["Input"]);
+slurm::Item listed_item(
+    const slurm::Job& job, const model::ListedSubmission& row, const model::JobItem& item
+) {
+    slurm::Item out = waiting_item(job, item.index, item.input);
     out.state = slurm_state(item);
-    out.start = whole_seconds(item["StartTime"]);
-    out.signal = item["Signal"].integer();
-    out.exit_code = out.signal == 0 ? item["ExitCode"].integer() : 0;
-    out.restarts = std::max<std::int64_t>(item["Attempts"].integer() - 1, 0);
-    out.peak_memory_bytes = item["PeakMemoryBytes"].integer();
-    out.node = item["NodeName"].text();
-    out.allocation = item["AllocID"].text();
+    out.start = whole_seconds(item.start_time);
+    out.signal = item.signal;
+    out.exit_code = out.signal == 0 ? item.exit_code.value_or(0) : 0;
+    out.restarts = std::max<std::int64_t>(item.attempts - 1, 0);
+    out.peak_memory_bytes = item.peak_memory_bytes;
+    out.node = item.node_name;
+    out.allocation = item.alloc_id.str();
     if (slurm::has_ended(out.state)) {
         // An item that never started has no end of its own.
-        const std::int64_t end = whole_seconds(item["EndTime"]);
-        out.end = end > 0 ? end : std::max(whole_seconds(row["EndTime"]), job.submit_time);
+        const std::int64_t end = whole_seconds(item.end_time);
+        out.end = end > 0 ? end : std::max(whole_seconds(row.end_time), job.submit_time);
     }
     return out;
 }
 
-std::string slurm_reason(Doc row, const slurm::Job& job) {
-    if (row["EndTime"].integer() > 0) {
-        const bool was_dropped = job.labels.has("dependency") && !row["Reason"].text().empty();
+std::string slurm_reason(const model::ListedSubmission& row, const slurm::Job& job) {
+    if (row.end_time > 0) {
+        const bool was_dropped = job.labels.has("dependency") && !row.reason.empty();
         return was_dropped ? "DependencyNeverSatisfied" : "";
     }
-    if (row["Held"].flag() || row["WaitsForDependency"].flag()) {
-        return row["Held"].flag() ? "JobHeldUser" : "Dependency";
+    if (row.held || row.waits_for_dependency) {
+        return row.held ? "JobHeldUser" : "Dependency";
     }
     const auto running = std::ranges::count(job.items, slurm::State::Running, &slurm::Item::state);
     return job.array_limit > 0 && running >= job.array_limit ? "JobArrayTaskLimit" : "Resources";
 }
 
-slurm::Job readable_job(Doc row, const std::string& caller) {
+slurm::Job readable_job(const model::ListedSubmission& row, const std::string& caller) {
     slurm::Job out{
-        .id = row["ID"].text(),
-        .namespace_ = row["Namespace"].text(),
-        .number = row["Number"].integer(),
+        .id = row.id,
+        .namespace_ = row.namespace_,
+        .number = row.number,
         // Without a team, all jobs run as the agent's user, who alone can submit them.
-        .user = row["Owner"].text_or(caller),
-        .partition = row["NodePool"].text(),
-        .directory = row["Directory"].text(),
-        .submit_time = whole_seconds(row["SubmitTime"]),
-        .cpus = std::max<std::int64_t>(row["Cores"].integer(), 1),
-        .memory_mb = row["MemoryMB"].integer(),
-        .gpus = row["GPUs"].integer(),
-        .time_limit = whole_seconds(row["TimeLimit"]),
-        .is_array = row["IsArray"].flag(),
-        .array_limit = row["MaxParallel"].integer(),
+        .user = row.owner.empty() ? caller : row.owner,
+        .partition = row.node_pool,
+        .directory = row.directory,
+        .submit_time = whole_seconds(row.submit_time),
+        .cpus = std::max<std::int64_t>(row.cores, 1),
+        .memory_mb = row.memory_mb,
+        .gpus = row.gpus,
+        .time_limit = whole_seconds(row.time_limit.ns),
+        .is_array = row.is_array,
+        .array_limit = row.max_parallel,
     };
-    for (const auto& [name, value] : row["Labels"].map()) {
-        out.labels.values[name] = Doc(value).text();
+    for (const auto& [name, value] : row.labels) {
+        out.labels.values[name] = value;
     }
-    for (const Doc item : row["Items"].list()) {
+    for (const model::JobItem& item : row.items) {
         out.items.push_back(listed_item(out, row, item));
     }
-    const Doc waiting = row["Waiting"];
-    const Doc inputs = row["WaitingInputs"];
-    out.items.reserve(out.items.size() + waiting.list().size());
-    for (std::size_t i = 0; i < waiting.list().size(); ++i) {
-        out.items.push_back(waiting_item(out, waiting.at(i), inputs.at(i)));
+    out.items.reserve(out.items.size() + row.waiting.size());
+    for (std::size_t i = 0; i < row.waiting.size(); ++i) {
+        const std::string input = i < row.waiting_inputs.size() ? row.waiting_inputs[i] : "";
+        out.items.push_back(waiting_item(out, row.waiting[i], input));
     }
     out.reason = slurm_reason(row, out);
     return out;
 }
 
-slurm::Job foreign_job(Doc row, bool is_running) {
+/// A row of the waiting or of the running jobs. Only the former has the first two fields, and only
+/// the latter the last two.
+struct ForeignRow {
+    std::string node_pool{};
+    std::int64_t submit_time{};
+    std::string job_id{};
+    std::string namespace_{};
+    std::int64_t number{};
+    std::int64_t memory_mb{};
+    std::int64_t start_time{};
+    Map<model::RunningOnNode> nodes{};
+
+    NL_FIELDS(
+        ForeignRow,
+        (1, node_pool),
+        (2, submit_time),
+        (3, job_id),
+        (4, namespace_),
+        (5, number),
+        (6, memory_mb),
+        (7, start_time),
+        (8, nodes)
+    )
+};
+
+slurm::Job foreign_job(const ForeignRow& row, bool is_running) {
     slurm::Job out{
-        .id = row["JobID"].text(),
-        .namespace_ = row["Namespace"].text(),
-        .number = row["Number"].integer(),
-        .user = model::namespace_owner(row["Namespace"].text()),
-        .partition = row["NodePool"].text(),
-        .submit_time = whole_seconds(row["SubmitTime"]),
-        .memory_mb = row["MemoryMB"].integer(),
+        .id = row.job_id,
+        .namespace_ = row.namespace_,
+        .number = row.number,
+        .user = model::namespace_owner(row.namespace_),
+        .partition = row.node_pool,
+        .submit_time = whole_seconds(row.submit_time),
+        .memory_mb = row.memory_mb,
         .reason = "Resources",
         .is_foreign = true,
     };
     slurm::Item item{.number = out.number};
     std::vector<std::string> nodes;
-    for (const auto& [id, value] : row["Nodes"].map()) {
-        const Doc node(value);
-        nodes.push_back(node["NodeName"].text());
-        out.cpus += whole_cores(node["Millicores"]);
-        out.gpus += std::ssize(node["GPUs"].list());
+    for (const auto& [id, node] : row.nodes) {
+        nodes.push_back(node.node_name);
+        out.cpus += whole_cores(node.millicores);
+        out.gpus += std::ssize(node.gpus);
     }
     if (is_running) {
         item.state = slurm::State::Running;
-        item.start = whole_seconds(row["StartTime"]);
+        item.start = whole_seconds(row.start_time);
         item.node = join(nodes, ",");
     }
     out.items.push_back(std::move(item));
@@ -209,8 +236,9 @@ Result<std::vector<slurm::Job>> read_slurm_jobs(Api& api, const slurm::JobFilter
     }
     const std::string caller = own_user_name();
     std::vector<slurm::Job> out;
-    for (const Doc row : Doc(rows).list()) {
-        if (row["Number"].integer() > 0) {
+    NL_TRY(const auto submissions, decode_rows<model::ListedSubmission>(rows));
+    for (const model::ListedSubmission& row : submissions) {
+        if (row.number > 0) {
             out.push_back(readable_job(row, caller));
         }
     }
@@ -241,8 +269,11 @@ Result<void> add_foreign_jobs(
         readable.insert(job.number);
     }
     for (const bool is_running : {true, false}) {
-        NL_TRY(const Value rows, read_queue_rows(api, is_running ? "running" : "jobs"));
-        for (const Doc row : Doc(rows).list()) {
+        NL_TRY(
+            const auto rows,
+            decode_rows<ForeignRow>(read_queue_rows(api, is_running ? "running" : "jobs"))
+        );
+        for (const ForeignRow& row : rows) {
             slurm::Job job = foreign_job(row, is_running);
             if (job.number > 0 && !job.user.empty() && job.user != caller &&
                 !readable.contains(job.number)) {
@@ -263,37 +294,38 @@ Result<std::vector<slurm::Node>> read_slurm_nodes(Api& api) {
             response = Value(Value::Map{{"Nodes", std::move(nodes)}});
         }
     }
-    NL_TRY(const Value found, std::move(response));
+    NL_TRY(const model::SubmitterInfo found, decode_response<model::SubmitterInfo>(response));
     std::vector<slurm::Node> out;
-    for (const Doc node : Doc(found)["Nodes"].list()) {
-        const bool runs_members = node["Trusted"].flag() && !node["Group"].text().empty();
-        if (!runs_members && node["AgentUID"].text().empty()) {
+    for (const model::SubmitterNode& node : found.nodes) {
+        if (!node.runs_members() && node.agent_uid.empty()) {
             continue;
         }
         out.push_back({
-            .id = node["ID"].text(),
-            .name = node["Name"].text(),
-            .partition = node["NodePool"].text(),
-            .is_local = node["Local"].flag(),
-            .is_up = node["Ready"].flag(),
-            .is_draining = node["Ineligible"].flag(),
-            .cpus = node["FreeCores"].integer(),
-            .memory_mb = node["FreeMemoryMB"].integer(),
+            .id = node.id,
+            .name = node.name,
+            .partition = node.node_pool,
+            .is_local = node.local,
+            .is_up = node.ready,
+            .is_draining = node.ineligible,
+            .cpus = node.free_cores,
+            .memory_mb = node.free_memory_mb,
         });
-        for (const auto& [model, count] : node["GPUModels"].map()) {
-            out.back().gpus[model] = Doc(count).integer();
+        for (const auto& [name, count] : node.gpu_models) {
+            out.back().gpus[name] = count;
         }
     }
     return out;
 }
 
 Result<void> add_node_usage(Api& api, std::vector<slurm::Node>& nodes) {
-    NL_TRY(const Value rows, read_queue_rows(api, "running"));
+    NL_TRY(const auto rows, decode_rows<model::RunningJob>(read_queue_rows(api, "running")));
     NL_TRY(const Value limits, api.find_if_allowed({"submitter", "limits"}));
     for (slurm::Node& node : nodes) {
-        node.time_limit = whole_seconds(Doc(limits)["MaxRunTime"]);
-        for (const Doc row : Doc(rows).list()) {
-            node.used_cpus += whole_cores(row["Nodes"][node.id]["Millicores"]);
+        node.time_limit = whole_seconds(Doc(limits)["MaxRunTime"].integer());
+        for (const model::RunningJob& row : rows) {
+            if (const auto held = row.nodes.find(node.id); held != row.nodes.end()) {
+                node.used_cpus += whole_cores(held->second.millicores);
+            }
         }
     }
     return {};

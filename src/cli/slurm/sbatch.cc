@@ -2,13 +2,14 @@
 
 #include "base/letters.h"
 #include "base/strings.h"
+#include "cli/requests/decode.h"
 #include "cli/requests/wait.h"
 #include "cli/slurm/cluster_view.h"
 #include "cli/slurm/slurm_commands.h"
 #include "cli/submit/here_placement.h"
 #include "cli/submit/item_session.h"
-#include "cli/submit/item_watcher.h"
 #include "cli/submit/submitter_environment.h"
+#include "model/answers/item_responses.h"
 #include "model/runs/item_template.h"
 #include "model/runs/submission_numbers.h"
 #include "model/runs/submitted.h"
@@ -256,8 +257,12 @@ Result<int> wait_for_slurm_job(
 ) {
     for (Wait wait(context.env(), &api, {.subject = fmt::format("job {}", number)});
          wait.next_round();) {
-        NL_TRY(const Value counts, wait.watch({"job", id, "items"}, {{"summary", "true"}}));
-        if (have_items_ended(counts)) {
+        NL_TRY(
+            const model::JobItems counts,
+            decode_response<model::JobItems>(wait.watch({"job", id, "items"}, {{"summary", "true"}})
+            )
+        );
+        if (counts.have_ended()) {
             break;
         }
     }
@@ -331,12 +336,14 @@ Result<int> run_sbatch(Context& context, const slurm::Options& given) {
     }
     const std::string id = Doc(prepared.job)["ID"].text();
     NL_TRY_OR(
-        const Value reply, register_here_job(*api, std::move(prepared)), "cannot submit the job"
+        const model::JobRegisterResponse reply,
+        register_here_job(*api, std::move(prepared)),
+        "cannot submit the job"
     );
-    if (const std::string warnings = Doc(reply)["Warnings"].text(); !warnings.empty()) {
-        context.ui().warn("sbatch: warning: " + warnings);
+    if (!reply.warnings.empty()) {
+        context.ui().warn("sbatch: warning: " + reply.warnings);
     }
-    const std::int64_t number = Doc(reply)["Number"].integer();
+    const std::int64_t number = reply.number;
     if (options.has("parsable") || !options.has("quiet")) {
         context.line("{}{}", options.has("parsable") ? "" : "Submitted batch job ", number);
     }

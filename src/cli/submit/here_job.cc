@@ -1,6 +1,7 @@
 #include "cli/submit/here_job.h"
 
 #include "base/strings.h"
+#include "cli/requests/decode.h"
 #include "cli/submit/here_placement.h"
 #include "cli/submit/submitter_environment.h"
 #include "io/directory_identity.h"
@@ -233,13 +234,11 @@ Result<HereRequest> prepare_here_job(const Context& context, Api& api, const Her
     };
 }
 
-Result<Value> register_here_job(Api& api, HereRequest request) {
+Result<model::JobRegisterResponse> register_here_job(Api& api, HereRequest request) {
     request.request["Job"] = std::move(request.job);
-    return api.put({"jobs"}, {}, std::move(request.request));
-}
-
-bool runs_as_submitter(Doc job) {
-    return job["TaskGroups"].at(0)["Tasks"].at(0)["Driver"].text() == model::kUserDriver;
+    return decode_response<model::JobRegisterResponse>(
+        api.put({"jobs"}, {}, std::move(request.request))
+    );
 }
 
 }  // namespace nl::cli

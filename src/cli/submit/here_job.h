@@ -2,6 +2,7 @@
 // Builds the job of `job submit -here`.
 
 #include "cli/submit/here_options.h"
+#include "model/answers/job_answers.h"
 
 namespace nl::cli {
 
@@ -14,9 +15,6 @@ struct HereRequest {
 /// Chooses the job's ID, nodes and default limits. The job records this process's UID, umask and
 /// resource limits. Nothing is printed to standard output.
 Result<HereRequest> prepare_here_job(const Context& context, Api& api, const HereOptions& options);
-/// Returns the servers' reply.
-Result<Value> register_here_job(Api& api, HereRequest request);
-
-bool runs_as_submitter(Doc job);
+Result<model::JobRegisterResponse> register_here_job(Api& api, HereRequest request);
 
 }  // namespace nl::cli

@@ -7,16 +7,16 @@
 namespace nl::cli {
 namespace {
 
-Value two_core_node(std::int64_t free_mb, bool is_ready = true, bool is_new = true) {
-    return Value::Map{
-        {"Ready", is_ready}, {"SharesCores", is_new}, {"Cores", 2}, {"FreeMemoryMB", free_mb}
-    };
+model::SubmitterNode two_core_node(std::int64_t free_mb, bool is_ready = true, bool is_new = true) {
+    return {.ready = is_ready, .cores = 2, .shares_cores = is_new, .free_memory_mb = free_mb};
 }
 
 using LimitAndReservation = std::pair<std::int64_t, std::int64_t>;
 
-LimitAndReservation default_memory(const Value::List& nodes, const ItemLimits& given = {}) {
-    const ItemLimits limits = with_default_memory(given, {nodes.begin(), nodes.end()});
+LimitAndReservation default_memory(
+    const std::vector<model::SubmitterNode>& nodes, const ItemLimits& given = {}
+) {
+    const ItemLimits limits = with_default_memory(given, nodes);
     return {limits.memory_mb.value_or(0), limits.reserved_memory_mb.value_or(0)};
 }
 
@@ -27,7 +27,7 @@ TEST(HereLimits, ItemsLeaveAFixedAmountOrAQuarter) {
 }
 
 TEST(HereLimits, TheDefaultFollowsTheCores) {
-    const Value::List nodes{two_core_node(4096)};
+    const std::vector<model::SubmitterNode> nodes{two_core_node(4096)};
     EXPECT_EQ(default_memory(nodes, {.cpus = 2}), LimitAndReservation(4096, 3584));
     EXPECT_EQ(default_memory(nodes, {.cpus = 1, .millicores = 250}), LimitAndReservation(512, 448));
     EXPECT_EQ(default_memory(nodes, {.max_parallel = 20}), default_memory(nodes));
@@ -35,7 +35,7 @@ TEST(HereLimits, TheDefaultFollowsTheCores) {
 }
 
 TEST(HereLimits, OnlyASmallerNodeThatCanRunItemsLowersTheDefault) {
-    const Value large = two_core_node(16384);
+    const model::SubmitterNode large = two_core_node(16384);
     EXPECT_EQ(default_memory({large, two_core_node(2048)}).first, 1024);
     EXPECT_EQ(default_memory({large, two_core_node(2048, false)}).first, 8192);
     EXPECT_EQ(default_memory({large, two_core_node(200)}).first, 8192);

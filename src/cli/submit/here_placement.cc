@@ -1,6 +1,7 @@
 #include "cli/submit/here_placement.h"
 
 #include "base/strings.h"
+#include "cli/requests/decode.h"
 #include "cli/submit/here_limits.h"
 #include "io/directory_identity.h"
 #include "model/runs/submitter.h"
@@ -13,15 +14,18 @@
 namespace nl::cli {
 namespace {
 
+using model::SubmitterNode;
+
 /// A member is known to be on the local node. Without a team, the agent may be on another machine.
-Result<Doc> node_of_this_machine(const Value::List& nodes, bool is_member) {
+Result<SubmitterNode> node_of_this_machine(
+    const std::vector<SubmitterNode>& nodes, bool is_member
+) {
     utsname machine{};
     ::uname(&machine);
-    std::optional<Doc> found;
-    for (const Doc node : nodes) {
-        const bool is_here =
-            is_member ? node["Local"].flag() : node["Hostname"].text() == machine.nodename;
-        if (is_here && (node["Local"].flag() || (!found && node["Ready"].flag()))) {
+    std::optional<SubmitterNode> found;
+    for (const SubmitterNode& node : nodes) {
+        const bool is_here = is_member ? node.local : node.hostname == machine.nodename;
+        if (is_here && (node.local || (!found && node.ready))) {
             found = node;
         }
     }
@@ -34,10 +38,10 @@ Result<Doc> node_of_this_machine(const Value::List& nodes, bool is_member) {
     return *found;
 }
 
-Result<void> check_runs_as_submitter(Doc node, bool is_member) {
-    const std::string name = node["Name"].text();
+Result<void> check_runs_as_submitter(const SubmitterNode& node, bool is_member) {
+    const std::string& name = node.name;
     if (is_member) {
-        if (node["Trusted"].flag() && !node["Group"].text().empty()) {
+        if (node.runs_members()) {
             return {};
         }
         return failure(
@@ -46,7 +50,7 @@ Result<void> check_runs_as_submitter(Doc node, bool is_member) {
             name
         );
     }
-    const std::string uid = node["AgentUID"].text();
+    const std::string& uid = node.agent_uid;
     if (uid.empty()) {
         return failure("without a team, -here needs raw_exec and this release on node {}", name);
     }
@@ -88,9 +92,8 @@ bool needs_local_program(const HereOptions& options) {
 }
 
 /// Returns the mount point of the node's network file system that has the directory, or "".
-std::string share_with(Doc node, const std::string& directory) {
-    const std::string shares = node["Shares"].text();
-    for (const std::string_view share : strings::split(shares, ",")) {
+std::string share_with(const SubmitterNode& node, const std::string& directory) {
+    for (const std::string_view share : strings::split(node.shares, ",")) {
         if ((directory + "/").starts_with(fmt::format("{}/", share))) {
             return std::string(share);
         }
@@ -98,14 +101,13 @@ std::string share_with(Doc node, const std::string& directory) {
     return "";
 }
 
-Result<std::vector<Doc>> named_nodes(
-    const std::vector<std::string>& names, const Value::List& nodes
+Result<std::vector<SubmitterNode>> named_nodes(
+    const std::vector<std::string>& names, const std::vector<SubmitterNode>& nodes
 ) {
-    std::vector<Doc> out;
+    std::vector<SubmitterNode> out;
     for (const std::string& name : names) {
-        const auto found = std::ranges::find_if(nodes, [&](Doc node) {
-            return node["ID"].text() == name ||
-                   (node["Name"].text() == name && node["Ready"].flag());
+        const auto found = std::ranges::find_if(nodes, [&](const SubmitterNode& node) {
+            return node.id == name || (node.name == name && node.ready);
         });
         if (found == nodes.end()) {
             return failure("-node: no ready node is named \"{}\"", name);
@@ -116,14 +118,17 @@ Result<std::vector<Doc>> named_nodes(
 }
 
 ItemLimits with_default_limits(
-    const Context& context, ItemLimits limits, const std::vector<Doc>& nodes, bool is_member
+    const Context& context,
+    ItemLimits limits,
+    const std::vector<SubmitterNode>& nodes,
+    bool is_member
 ) {
     limits = with_default_memory(limits, nodes);
     std::int64_t cores_max = 1;
     bool has_free_core = false;
-    for (const Doc node : nodes) {
-        cores_max = std::max(cores_max, node["Cores"].integer());
-        has_free_core = has_free_core || node["FreeCores"].integer() > 0;
+    for (const SubmitterNode& node : nodes) {
+        cores_max = std::max(cores_max, node.cores);
+        has_free_core = has_free_core || node.free_cores > 0;
     }
     if (limits.cpus || has_free_core || is_member) {
         limits.cpus = limits.cpus.value_or(1);
@@ -136,12 +141,12 @@ ItemLimits with_default_limits(
 
 /// Removes the nodes that the options rule out. Returns true if the options name any.
 Result<bool> narrow_nodes(
-    const Context& context, const HereOptions& options, std::vector<Doc>& nodes
+    const Context& context, const HereOptions& options, std::vector<SubmitterNode>& nodes
 ) {
-    const std::string first = nodes.front()["Name"].text();
-    std::erase_if(nodes, [&](Doc node) {
-        return std::ranges::count(options.excluded_nodes, node["Name"].text()) > 0 ||
-               (!options.node_pool.empty() && node["NodePool"].text() != options.node_pool);
+    const std::string first = nodes.front().name;
+    std::erase_if(nodes, [&](const SubmitterNode& node) {
+        return std::ranges::count(options.excluded_nodes, node.name) > 0 ||
+               (!options.node_pool.empty() && node.node_pool != options.node_pool);
     });
     if (nodes.empty()) {
         return failure(
@@ -151,7 +156,7 @@ Result<bool> narrow_nodes(
         );
     }
     if (options.needs_new_nodes()) {
-        std::erase_if(nodes, [](Doc node) { return !node["HasItemOptions"].flag(); });
+        std::erase_if(nodes, [](const SubmitterNode& node) { return !node.has_item_options; });
     }
     if (nodes.empty()) {
         return failure(
@@ -181,16 +186,17 @@ Result<HerePlacement> place_here(const Context& context, Api& api, const HereOpt
     if (response.is_null()) {
         return failure("the servers are too old for -here: upgrade them");
     }
-    const bool is_member = !Doc(response)["Namespace"].text().empty();
-    const Value::List& all = Doc(response)["Nodes"].list();
-    NL_TRY(const Doc own, node_of_this_machine(all, is_member));
-    NL_TRY(std::vector<Doc> nodes, named_nodes(options.nodes, all));
+    NL_TRY(const model::SubmitterInfo info, decode_response<model::SubmitterInfo>(response));
+    const bool is_member = !info.namespace_.empty();
+    const std::vector<SubmitterNode>& all = info.nodes;
+    NL_TRY(const SubmitterNode own, node_of_this_machine(all, is_member));
+    NL_TRY(std::vector<SubmitterNode> nodes, named_nodes(options.nodes, all));
     const std::string share = share_with(own, directory);
     const bool runs_anywhere = nodes.empty() && !share.empty() &&
                                io::is_on_network(directory.c_str()) &&
                                !needs_local_program(options);
     if (runs_anywhere) {
-        for (const Doc node : all) {
+        for (const SubmitterNode& node : all) {
             if (check_runs_as_submitter(node, is_member) && share_with(node, directory) == share) {
                 nodes.push_back(node);
             }
@@ -200,18 +206,17 @@ Result<HerePlacement> place_here(const Context& context, Api& api, const HereOpt
         nodes.push_back(own);
     }
     NL_TRY(const bool is_narrowed, narrow_nodes(context, options, nodes));
-    HerePlacement out{.origin = own["ID"].text(), .node_pool = nodes.front()["NodePool"].text()};
+    HerePlacement out{.origin = own.id, .node_pool = nodes.front().node_pool};
     std::vector<std::string> ids;
-    for (const Doc node : nodes) {
+    for (const SubmitterNode& node : nodes) {
         NL_TRY_VOID(check_runs_as_submitter(node, is_member));
-        ids.push_back(node["ID"].text());
-        out.node_pool = node["NodePool"].text() == out.node_pool ? out.node_pool : "all";
-        if (const std::string limits = node["Unenforced"].text();
-            !limits.empty() && !options.is_quiet) {
+        ids.push_back(node.id);
+        out.node_pool = node.node_pool == out.node_pool ? out.node_pool : "all";
+        if (!node.unenforced.empty() && !options.is_quiet) {
             context.ui().warn(fmt::format(
                 "Node {} lacks root or cgroups to enforce these limits: {}.",
-                node["Name"].text(),
-                limits
+                node.name,
+                node.unenforced
             ));
         }
     }
@@ -228,8 +233,9 @@ Result<HerePlacement> place_here(const Context& context, Api& api, const HereOpt
             any_of_constraint(std::string("attr.") + model::kItemCoresAttribute, {"true", "false"})
         );
     }
-    if (given.millicores &&
-        std::ranges::none_of(nodes, [](Doc node) { return node["HasItemOptions"].flag(); })) {
+    if (given.millicores && std::ranges::none_of(nodes, [](const SubmitterNode& node) {
+            return node.has_item_options;
+        })) {
         return failure(
             "a fraction for -cpus needs this release on the nodes and the servers, and then "
             "`{} cluster upgrade -finalize`",
@@ -240,24 +246,25 @@ Result<HerePlacement> place_here(const Context& context, Api& api, const HereOpt
     return out;
 }
 
-void warn_of_unreachable_parallelism(const Context& context, Api& api, Doc job) {
-    if (!context.flags().given("max-parallel")) {
+void warn_of_unreachable_parallelism(const Context& context, Api& api, const model::Job& job) {
+    if (!context.flags().given("max-parallel") || job.constraints.empty()) {
         return;
     }
-    const Doc constraint = job["Constraints"].at(0);
-    const bool is_by_id = constraint["LTarget"].text() == "${node.unique.id}";
-    const std::string allowed = constraint["RTarget"].text();
-    const Value response = api.get_for_display({"submitter"});
-    const bool is_member = !Doc(response)["Namespace"].text().empty();
-    std::vector<Doc> nodes;
-    for (const Doc node : Doc(response)["Nodes"].list()) {
+    const bool is_by_id = job.constraints.front().l_target == "${node.unique.id}";
+    const std::string& allowed = job.constraints.front().r_target;
+    const model::SubmitterInfo info =
+        for_display(decode_response<model::SubmitterInfo>(api.get_for_display({"submitter"})));
+    const bool is_member = !info.namespace_.empty();
+    std::vector<SubmitterNode> nodes;
+    for (const SubmitterNode& node : info.nodes) {
         const bool is_allowed =
-            is_by_id ? allowed.contains(node["ID"].text()) : share_with(node, allowed) == allowed;
+            is_by_id ? allowed.contains(node.id) : share_with(node, allowed) == allowed;
         if (is_allowed && check_runs_as_submitter(node, is_member)) {
             nodes.push_back(node);
         }
     }
-    if (const std::string message = unreachable_parallelism(job, nodes); !message.empty()) {
+    if (const std::string message = unreachable_parallelism(job.task_groups.at(0), nodes);
+        !message.empty()) {
         context.ui().warn(message);
     }
 }

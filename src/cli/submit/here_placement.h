@@ -2,6 +2,7 @@
 // Decides on which nodes a job of `job submit -here` may run, and what an item gets by default.
 
 #include "cli/submit/here_options.h"
+#include "model/job/job.h"
 
 #include <string>
 
@@ -20,6 +21,6 @@ struct HerePlacement {
 Result<HerePlacement> place_here(const Context& context, Api& api, const HereOptions& options);
 
 /// Warns if the command's -max-parallel exceeds what the nodes of the job can run at once.
-void warn_of_unreachable_parallelism(const Context& context, Api& api, Doc job);
+void warn_of_unreachable_parallelism(const Context& context, Api& api, const model::Job& job);
 
 }  // namespace nl::cli

@@ -3,10 +3,12 @@
 #include "base/shell_quote.h"
 #include "cli/alloc/exec_session.h"
 #include "cli/follow/task_log.h"
+#include "cli/requests/decode.h"
 #include "cli/submit/item_watcher.h"
 #include "cli/submit/stop_on_interrupt.h"
 #include "cli/submit/submitted_job.h"
 #include "cli/submit/submitter_environment.h"
+#include "model/allocation/alloc_list_stub.h"
 #include "model/runs/submitter_notes.h"
 
 #include <filesystem>
@@ -21,18 +23,22 @@ constexpr Duration kSessionEndTimeout = seconds(45);
 /// Returns the allocation whose task has started, or "" if the job has ended first.
 Result<std::string> wait_for_session_task(Api& api, ItemWatcher& watcher, const std::string& id) {
     while (true) {
-        NL_TRY(const Value counts, watcher.next());
-        if (have_items_ended(counts)) {
+        NL_TRY(const model::JobItems counts, watcher.next());
+        if (counts.have_ended()) {
             return "";
         }
-        if (Doc(counts)["Running"].integer() == 0) {
+        if (counts.running == 0) {
             continue;
         }
-        NL_TRY(const Value allocs, api.get({"job", id, "allocations"}));
-        for (const Doc alloc : Doc(allocs).list()) {
-            if (alloc["TaskStates"]["run"]["State"].text() == "running" &&
-                alloc["DesiredStatus"].text() == "run") {
-                return alloc["ID"].text();
+        NL_TRY(
+            const auto allocs,
+            decode_rows<model::AllocListStub>(api.get({"job", id, "allocations"}))
+        );
+        for (const model::AllocListStub& alloc : allocs) {
+            const auto task = alloc.task_states.find("run");
+            if (task != alloc.task_states.end() && task->second.state == "running" &&
+                alloc.desired_status == model::AllocDesiredStatus::Run) {
+                return alloc.id.str();
             }
         }
     }
@@ -42,9 +48,9 @@ Result<std::string> wait_for_session_task(Api& api, ItemWatcher& watcher, const 
 Result<bool> wait_for_session_end(const Context& context, ItemWatcher& watcher) {
     const WallTime deadline = context.env().now() + kSessionEndTimeout;
     while (context.env().now() < deadline) {
-        NL_TRY(const Value counts, watcher.next());
-        if (have_items_ended(counts) || Doc(counts)["Waiting"].integer() > 0) {
-            return have_items_ended(counts);
+        NL_TRY(const model::JobItems counts, watcher.next());
+        if (counts.have_ended() || counts.waiting > 0) {
+            return counts.have_ended();
         }
     }
     return false;
@@ -83,7 +89,8 @@ Result<int> follow_session(
             );
         }
     }
-    return exit_code_of_session(context, api, {.job = job, .directory = "."});
+    NL_TRY(const SubmittedJob submitted, submitted_job_of(job));
+    return exit_code_of_session(context, api, submitted);
 }
 
 Result<int> run_job_shell(Context& context) {
@@ -130,11 +137,13 @@ Result<int> run_item_session(
     const std::string id = Doc(job)["ID"].text();
     StopOnInterrupt interrupt(true);
     NL_TRY_OR(
-        const Value reply, register_here_job(api, std::move(request)), "Error submitting job"
+        const model::JobRegisterResponse reply,
+        register_here_job(api, std::move(request)),
+        "Error submitting job"
     );
     interrupt.watch(context, id);
-    if (const std::string warnings = Doc(reply)["Warnings"].text(); !warnings.empty()) {
-        context.ui().warn(warnings);
+    if (!reply.warnings.empty()) {
+        context.ui().warn(reply.warnings);
     }
     const Result<int> code = follow_session(context, api, job, wants_terminal);
     if (code) {

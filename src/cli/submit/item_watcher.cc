@@ -2,6 +2,9 @@
 
 #include "base/strings.h"
 #include "cli/output/tables.h"
+#include "cli/requests/decode.h"
+
+#include <algorithm>
 
 namespace nl::cli {
 namespace {
@@ -18,8 +21,8 @@ constexpr Duration kUnableToFitAfterStartMax = minutes(5);
 constexpr Duration kFirstDecisionTimeout = seconds(1);
 constexpr Duration kFirstDecisionPause = milliseconds(20);
 
-bool is_unable_to_fit(Doc entry) {
-    return entry["Standing"].text() == "unfit";
+bool is_unable_to_fit(const std::optional<model::QueuedJob>& entry) {
+    return entry && entry->standing == "unfit";
 }
 
 std::unexpected<Error> unable_to_fit(const Context& context, Api& api, const std::string& job) {
@@ -45,12 +48,6 @@ std::unexpected<Error> unable_to_fit(const Context& context, Api& api, const std
 
 }  // namespace
 
-bool have_items_ended(Doc items) {
-    const std::string status = items["Status"].text();
-    // The items of a stopped job may still be shutting down.
-    return status != "pending" && status != "running" && items["Running"].integer() == 0;
-}
-
 ItemWatcher::ItemWatcher(
     const Context& context,
     Api& api,
@@ -59,7 +56,7 @@ ItemWatcher::ItemWatcher(
 )
     : context_(context), api_(api), job_(std::move(job)), report_(std::move(report)) {}
 
-Result<Value> ItemWatcher::next() {
+Result<model::JobItems> ItemWatcher::next() {
     if (!wait_) {
         wait_.emplace(
             context_.env(),
@@ -71,45 +68,50 @@ Result<Value> ItemWatcher::next() {
     }
     wait_->next_round();
     NL_TRY_OR(
-        Value items,
-        wait_->watch({"job", job_, "items"}, {{"summary", "true"}}),
+        model::JobItems items,
+        decode_response<model::JobItems>(wait_->watch({"job", job_, "items"}, {{"summary", "true"}})
+        ),
         "Error waiting for job \"{}\"",
         job_
     );
-    if (const std::int64_t total = Doc(items)["Total"].integer(); total > 1) {
+    if (const std::int64_t total = items.total; total > 1) {
         // The last items are watched closely, so that the command returns soon after them.
-        const std::int64_t size = Doc(items)["Waiting"].integer() > 0 ? total : 0;
+        const std::int64_t size = items.waiting > 0 ? total : 0;
         wait_->pace(std::max(kArrayRefreshPause, kArrayRefreshPausePerItem * size));
     }
     NL_TRY_VOID(explain_wait(items));
     return items;
 }
 
-Result<Value> ItemWatcher::all() {
-    NL_TRY_OR(Value items, api_.get({"job", job_, "items"}), "Error waiting for job \"{}\"", job_);
+Result<model::JobItems> ItemWatcher::all() {
+    NL_TRY_OR(
+        model::JobItems items,
+        decode_response<model::JobItems>(api_.get({"job", job_, "items"})),
+        "Error waiting for job \"{}\"",
+        job_
+    );
     wait_.reset();
     return items;
 }
 
-Result<Value> ItemWatcher::queue_entry() {
-    NL_TRY(const Value entries, api_.find_if_allowed({"queue", "jobs"}, {{"job", job_}}));
-    for (const Value& entry : Doc(entries).list()) {
-        if (Doc(entry)["JobID"].text() == job_) {
-            return entry;
-        }
-    }
-    return {};
+Result<std::optional<model::QueuedJob>> ItemWatcher::queue_entry() {
+    NL_TRY(
+        const auto entries,
+        decode_rows<model::QueuedJob>(api_.find_if_allowed({"queue", "jobs"}, {{"job", job_}}))
+    );
+    const auto found = std::ranges::find(entries, job_, &model::QueuedJob::job_id);
+    return found == entries.end() ? std::nullopt : std::optional(*found);
 }
 
-Result<void> ItemWatcher::explain_wait(Doc items) {
+Result<void> ItemWatcher::explain_wait(const model::JobItems& items) {
     const WallTime now = context_.env().now();
-    has_started_ = has_started_ || items["Running"].integer() > 0;
-    if (items["Running"].integer() > 0 || have_items_ended(items)) {
+    has_started_ = has_started_ || items.running > 0;
+    if (items.running > 0 || items.have_ended()) {
         next_queue_check_.reset();
         unable_since_.reset();
         return {};
     }
-    if (const std::string reason = items["Reason"].text(); !reason.empty()) {
+    if (const std::string reason = items.reason; !reason.empty()) {
         if (std::exchange(reported_, reason) != reason) {
             report_(fmt::format("{}: {}.", job_, reason));
         }
@@ -120,14 +122,12 @@ Result<void> ItemWatcher::explain_wait(Doc items) {
         return {};
     }
     next_queue_check_ = now + kQueueCheckInterval;
-    NL_TRY(const Value found, queue_entry());
-    const Doc entry(found);
-    if (const std::string reason = entry["WaitsFor"].text();
-        !reason.empty() && reason != reported_) {
-        reported_ = reason;
-        report_(fmt::format(
-            "Waiting in the queue (position {}) for {}.", entry["Position"].integer(), reason
-        ));
+    NL_TRY(const auto entry, queue_entry());
+    if (entry && !entry->waits_for.empty() && entry->waits_for != reported_) {
+        reported_ = entry->waits_for;
+        report_(
+            fmt::format("Waiting in the queue (position {}) for {}.", entry->position, reported_)
+        );
     }
     if (!is_unable_to_fit(entry)) {
         unable_since_.reset();
@@ -145,17 +145,19 @@ Result<void> ItemWatcher::check_placement() {
     for (Wait wait(context_.env(), nullptr, options); wait.next_round();) {
         // The job is registered, so a token that cannot read it has nothing more to learn.
         NL_TRY(
-            const Value items, api_.find_if_allowed({"job", job_, "items"}, {{"summary", "true"}})
+            const model::JobItems items,
+            decode_response<model::JobItems>(
+                api_.find_if_allowed({"job", job_, "items"}, {{"summary", "true"}})
+            )
         );
-        if (items.is_null() || Doc(items)["Running"].integer() > 0 || have_items_ended(items) ||
-            !Doc(items)["Reason"].text().empty()) {
+        if (items.running > 0 || items.have_ended() || !items.reason.empty()) {
             return {};
         }
-        NL_TRY(const Value entry, queue_entry());
+        NL_TRY(const auto entry, queue_entry());
         if (is_unable_to_fit(entry)) {
             return unable_to_fit(context_, api_, job_);
         }
-        if (!entry.is_null()) {
+        if (entry) {
             return {};
         }
     }

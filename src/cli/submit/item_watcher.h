@@ -3,15 +3,14 @@
 
 #include "cli/context.h"
 #include "cli/requests/wait.h"
+#include "model/answers/item_responses.h"
+#include "model/answers/queue_responses.h"
 
 #include <functional>
 #include <optional>
 #include <string>
 
 namespace nl::cli {
-
-/// Returns true if no item of this response will run any more.
-bool have_items_ended(Doc items);
 
 class ItemWatcher {
 public:
@@ -26,16 +25,16 @@ public:
     /// Returns the counts of the items when they have changed, or after a second. Errors:
     /// ResourceExhausted if no node can run the waiting items, or that of servers which have been
     /// unreachable for a minute.
-    Result<Value> next();
+    Result<model::JobItems> next();
     /// Returns the counts and every item, without waiting.
-    Result<Value> all();
+    Result<model::JobItems> all();
     /// Waits briefly for the scheduler's first decision. Errors: ResourceExhausted, as above.
     Result<void> check_placement();
 
 private:
-    /// Returns the job's entry in the queue, or null.
-    Result<Value> queue_entry();
-    Result<void> explain_wait(Doc items);
+    /// Returns the job's entry in the queue, if it has one.
+    Result<std::optional<model::QueuedJob>> queue_entry();
+    Result<void> explain_wait(const model::JobItems& items);
 
     const Context& context_;
     Api& api_;

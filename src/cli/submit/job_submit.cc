@@ -6,6 +6,7 @@
 #include "cli/context.h"
 #include "cli/deploy/image_packer.h"
 #include "cli/deploy/job_images.h"
+#include "cli/requests/decode.h"
 #include "cli/submit/here_job.h"
 #include "cli/submit/here_limits.h"
 #include "cli/submit/here_placement.h"
@@ -18,7 +19,6 @@
 #include "cli/submit/submitter_environment.h"
 #include "drivers/files/file_times.h"
 #include "expr/capture_adapter.h"
-#include "model/runs/explicit_limit.h"
 #include "model/runs/submitted.h"
 
 #include <algorithm>
@@ -349,24 +349,30 @@ void add_predecessors(const Context& context, Value& job) {
 }
 
 Result<int> register_submitted_job(
-    const Context& context, Api& api, const SubmittedJob& submitted, Value::Map request
+    const Context& context, Api& api, Value job, std::string directory, Value::Map request
 ) {
+    add_predecessors(context, job);
+    NL_TRY(const SubmittedJob submitted, submitted_job_of(std::move(job), std::move(directory)));
     request["Job"] = submitted.job;
-    add_predecessors(context, request["Job"]);
-    if (runs_as_submitter(submitted.job)) {
-        warn_of_unreachable_parallelism(context, api, submitted.job);
+    const bool is_here = model::submission_of(submitted.spec).runs_as_submitter;
+    if (is_here) {
+        warn_of_unreachable_parallelism(context, api, submitted.spec);
     }
     std::optional<StopOnInterrupt> interrupt;
-    if (context.on("wait") && runs_as_submitter(submitted.job)) {
+    if (context.on("wait") && is_here) {
         interrupt.emplace();
     }
-    NL_TRY_OR(const Value reply, api.put({"jobs"}, {}, std::move(request)), "Error submitting job");
+    NL_TRY_OR(
+        const model::JobRegisterResponse reply,
+        decode_response<model::JobRegisterResponse>(api.put({"jobs"}, {}, std::move(request))),
+        "Error submitting job"
+    );
     if (interrupt) {
-        interrupt->watch(context, Doc(submitted.job)["ID"].text());
+        interrupt->watch(context, submitted.spec.id);
     }
     // Standard output belongs to the command, or has only the job's ID.
-    if (const std::string warnings = Doc(reply)["Warnings"].text(); !warnings.empty()) {
-        context.ui().warn(warnings);
+    if (!reply.warnings.empty()) {
+        context.ui().warn(reply.warnings);
     }
     return context.on("wait") ? wait_for_submitted_job(context, api, submitted)
                               : leave_submitted_job(context, api, submitted);
@@ -392,9 +398,7 @@ Result<int> submit_here(
     NL_TRY(options.files, read_output_flags(context, files));
     NL_TRY(HereRequest here, prepare_here_job(context, api, options));
     warn_of_ignored_environment(context, added);
-    return register_submitted_job(
-        context, api, {.job = std::move(here.job), .directory = "."}, std::move(here.request)
-    );
+    return register_submitted_job(context, api, std::move(here.job), ".", std::move(here.request));
 }
 
 Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
@@ -433,22 +437,23 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
         context.ui().raw(file);
         return 0;
     }
-    SubmittedJob submitted{.job = {}, .directory = strings::clean_path(context.text("to"))};
+    std::string directory = strings::clean_path(context.text("to"));
     if (files.upload && !files.collect.empty() && !context.flags().given("to")) {
-        submitted.directory = strings::clean_path(context.text("upload"));
+        directory = strings::clean_path(context.text("upload"));
     }
-    NL_TRY(submitted.job, submission_job(context, submission, file));
+    NL_TRY(Value job, submission_job(context, submission, file));
     for (const auto& [field, value] :
          {std::pair("Namespace", api->settings().namespace_),
           std::pair("Region", api->settings().region)}) {
         if (!value.empty()) {
-            submitted.job.as_map()->insert_or_assign(field, value);
+            job.as_map()->insert_or_assign(field, value);
         }
     }
     return register_submitted_job(
         context,
         *api,
-        submitted,
+        std::move(job),
+        std::move(directory),
         {{"Submission", Value::Map{{"Source", file}, {"Format", "hcl2"}}},
          {"EnforceIndex", true},
          {"JobModifyIndex", 0}}
@@ -456,15 +461,15 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
 }
 
 Result<SubmittedJob> read_submitted_job(const Context& context, Api& api, const std::string& id) {
-    SubmittedJob out{.job = {}, .directory = strings::clean_path(context.text("to"))};
-    NL_TRY_OR(out.job, api.get({"job", id}), "Error reading job \"{}\"", id);
-    const Doc job(out.job);
-    const bool launches_children =
-        !job["Dispatched"].flag() &&
-        !(job["Periodic"].is_null() && job["ParameterizedJob"].is_null());
-    if (job["Type"].text() != "batch" || launches_children ||
-        job["TaskGroups"].list().size() != 1 ||
-        job["TaskGroups"].at(0)["Tasks"].list().size() != 1) {
+    NL_TRY_OR(Value found, api.get({"job", id}), "Error reading job \"{}\"", id);
+    NL_TRY(
+        SubmittedJob out,
+        submitted_job_of(std::move(found), strings::clean_path(context.text("to")))
+    );
+    const model::Job& job = out.spec;
+    const bool launches_children = !job.dispatched && (job.periodic || job.parameterized_job);
+    if (job.type != "batch" || launches_children || job.task_groups.size() != 1 ||
+        out.group().tasks.size() != 1) {
         return failure(
             "Job \"{}\" is not a batch job with one task, as `job submit` creates them", id
         );
@@ -473,18 +478,14 @@ Result<SubmittedJob> read_submitted_job(const Context& context, Api& api, const 
 }
 
 /// A limit that equals the default would otherwise be taken for it.
-Result<void> record_explicit_limit(Api& api, Doc job, const ItemLimits& limits) {
+Result<void> record_explicit_limit(
+    Api& api, const SubmittedJob& submitted, const ItemLimits& limits
+) {
     if (!limits.max_parallel ||
-        job["Meta"][model::kDefaultParallelMeta].text() != std::to_string(*limits.max_parallel)) {
+        model::submission_of(submitted.spec).default_parallel != limits.max_parallel) {
         return {};
     }
-    const Value::Map event{
-        {"Target", Value::Map{{"Group", job["TaskGroups"].at(0)["Name"].text()}}},
-        {"Message", std::string(model::kExplicitParallelMessage)},
-        {"Meta", Value::Map{{model::kExplicitParallelMeta, true}}}
-    };
-    NL_TRY_VOID(api.put({"job", job["ID"].text(), "scale"}, {}, event));
-    return {};
+    return add_submission_note(api, submitted, model::explicit_parallel_note());
 }
 
 Result<int> run_cluster_job_submit(Context& context) {
@@ -509,22 +510,20 @@ Result<int> run_cluster_job_submit(Context& context) {
     if (mode == "attach") {
         return wait_for_submitted_job(context, *api, submitted);
     }
-    if (limits->millicores && !runs_as_submitter(submitted.job)) {
+    if (limits->millicores && !model::submission_of(submitted.spec).runs_as_submitter) {
         return context.usage_error(needs_here);
     }
     NL_TRY_VOID_OR(await_stopped_items(context, *api, submitted), "Error reading the items");
     NL_TRY_VOID_OR(
         discard_lost_results(context, *api, submitted), "Error checking the earlier results"
     );
-    warn_of_unenforced_memory(
-        context, *api, Doc(submitted.job)["TaskGroups"].at(0)["Tasks"].at(0)["Driver"].text()
-    );
-    NL_TRY_VOID_OR(
-        record_explicit_limit(*api, submitted.job, *limits), "Error setting -max-parallel"
-    );
-    change_item_limits(submitted.job, with_rescaled_memory(*limits, submitted.job));
+    warn_of_unenforced_memory(context, *api, submitted.task().driver);
+    NL_TRY_VOID_OR(record_explicit_limit(*api, submitted, *limits), "Error setting -max-parallel");
+    change_item_limits(submitted.job, with_rescaled_memory(*limits, submitted.task()));
     submitted.job.as_map()->insert_or_assign("Stop", false);
-    return register_submitted_job(context, *api, submitted, {{"Resume", true}});
+    return register_submitted_job(
+        context, *api, std::move(submitted.job), submitted.directory, {{"Resume", true}}
+    );
 }
 
 /// Only the last job would count, and so hide the failure of another.

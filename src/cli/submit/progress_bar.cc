@@ -15,12 +15,11 @@ constexpr int kProgressColumnsDefault = 80;
 
 }  // namespace
 
-void ProgressBar::update(Doc items) {
+void ProgressBar::update(const model::JobItems& items) {
     const WallTime now = context_.env().now();
-    const std::int64_t total = std::max<std::int64_t>(items["Total"].integer(), 1);
-    const std::int64_t running = items["Running"].integer();
-    const std::int64_t ended =
-        std::clamp<std::int64_t>(total - running - items["Waiting"].integer(), 0, total);
+    const std::int64_t total = std::max<std::int64_t>(items.total, 1);
+    const std::int64_t running = items.running;
+    const std::int64_t ended = std::clamp<std::int64_t>(total - running - items.waiting, 0, total);
     if (!start_ && running > 0) {
         start_ = Mark{now, ended};
     }
@@ -33,7 +32,7 @@ void ProgressBar::update(Doc items) {
         total,
         running
     );
-    if (const std::int64_t failed = items["Failed"].integer(); failed > 0) {
+    if (const std::int64_t failed = items.failed; failed > 0) {
         line += fmt::format(", {} failed", failed);
     }
     if (start_ && ended > start_->ended && ended < total) {

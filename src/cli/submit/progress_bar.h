@@ -3,6 +3,7 @@
 // otherwise a new line now and then.
 
 #include "cli/context.h"
+#include "model/answers/item_responses.h"
 
 #include <cstdint>
 #include <optional>
@@ -14,8 +15,7 @@ class ProgressBar {
 public:
     explicit ProgressBar(const Context& context) : context_(context) {}
 
-    /// `items` has the counts of GET /v1/job/ID/items.
-    void update(Doc items);
+    void update(const model::JobItems& items);
     /// Erases the bar, so that other output can follow.
     void clear();
 

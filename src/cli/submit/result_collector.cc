@@ -17,6 +17,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <ranges>
+#include <utility>
 
 namespace nl::cli {
 namespace {
@@ -64,6 +65,10 @@ ResultCollector::Attempt ResultCollector::attempt_of(Doc file) {
         parse_integer(file["Run"].text()).value_or(-1),
         parse_integer(file["Copy"].text()).value_or(0)
     };
+}
+
+ResultCollector::Attempt ResultCollector::attempt_of(const model::JobItem& item) {
+    return {static_cast<std::int64_t>(item.job_version), item.index};
 }
 
 Result<ResultCollector::Listing> ResultCollector::list() {
@@ -179,7 +184,9 @@ Result<void> ResultCollector::download(
     return {};
 }
 
-void ResultCollector::find_local_copies(const Value::List& items, const Listing& stored) {
+void ResultCollector::find_local_copies(
+    const std::vector<model::JobItem>& items, const Listing& stored
+) {
     Listing known = stored;
     for (const Value& files : record_.read()) {
         if (const Attempt attempt = attempt_of(Doc(files).at(0)); !stored.contains(attempt)) {
@@ -187,10 +194,10 @@ void ResultCollector::find_local_copies(const Value::List& items, const Listing&
         }
     }
     std::vector<Attempt> candidates;
-    for (const Doc item : items) {
-        const Attempt attempt(item["JobVersion"].integer(), item["Index"].integer());
+    for (const model::JobItem& item : items) {
+        const Attempt attempt = attempt_of(item);
         // A file's path depends on the names that the other items return, so all come first.
-        if (item["Outcome"].text() == "succeeded" && known.contains(attempt) &&
+        if (item.outcome == "succeeded" && known.contains(attempt) &&
             claim_paths(attempt.second, known[attempt]) && !stored.contains(attempt)) {
             candidates.push_back(attempt);
         }
@@ -207,13 +214,15 @@ void ResultCollector::find_local_copies(const Value::List& items, const Listing&
     }
 }
 
-Result<std::vector<Doc>> ResultCollector::find_lost(const Value::List& items) {
+Result<std::vector<model::JobItem>> ResultCollector::find_lost(
+    const std::vector<model::JobItem>& items
+) {
     NL_TRY(const Listing stored, list());
     find_local_copies(items, stored);
-    std::vector<Doc> out;
-    for (const Doc item : items) {
-        const Attempt attempt(item["JobVersion"].integer(), item["Index"].integer());
-        if (item["Outcome"].text() == "succeeded" && !stored.contains(attempt) &&
+    std::vector<model::JobItem> out;
+    for (const model::JobItem& item : items) {
+        const Attempt attempt = attempt_of(item);
+        if (item.outcome == "succeeded" && !stored.contains(attempt) &&
             !complete_.contains(attempt.second)) {
             out.push_back(item);
         }
@@ -221,7 +230,7 @@ Result<std::vector<Doc>> ResultCollector::find_lost(const Value::List& items) {
     return out;
 }
 
-void ResultCollector::poll(std::int64_t version) {
+void ResultCollector::poll(std::uint64_t version) {
     const WallTime start = context_.env().now();
     if (group_["Output"].list().empty() || start < next_poll_) {
         return;
@@ -229,7 +238,7 @@ void ResultCollector::poll(std::int64_t version) {
     const Listing listing = list().value_or(Listing());
     const Duration took = context_.env().now() - start;
     for (const auto& [attempt, files] : listing) {
-        if (attempt.first == version && !complete_.contains(attempt.second) &&
+        if (std::cmp_equal(attempt.first, version) && !complete_.contains(attempt.second) &&
             !download(attempt.second, files, false)) {
             break;
         }
@@ -238,23 +247,25 @@ void ResultCollector::poll(std::int64_t version) {
         context_.env().now() + std::max(kResultPollInterval, took * kResultPollPauseFactor);
 }
 
-std::vector<Doc> ResultCollector::download_remaining(const Value::List& items) {
+std::vector<model::JobItem> ResultCollector::download_remaining(
+    const std::vector<model::JobItem>& items
+) {
     const auto listed = list();
     problem_ = listed ? "their node is unreachable, or has deleted them" : listed.error().message;
     const Listing listing = listed.value_or(Listing());
     find_local_copies(items, listing);
-    std::vector<Doc> missing;
-    for (const Doc item : items) {
-        const std::int64_t index = item["Index"].integer();
-        if (item["Outcome"].text() != "succeeded" || complete_.contains(index)) {
+    std::vector<model::JobItem> missing;
+    for (const model::JobItem& item : items) {
+        const std::int64_t index = item.index;
+        if (item.outcome != "succeeded" || complete_.contains(index)) {
             continue;
         }
-        const auto files = listing.find(Attempt(item["JobVersion"].integer(), index));
+        const auto files = listing.find(attempt_of(item));
         if (files == listing.end()) {
             missing.push_back(item);
             continue;
         }
-        if (const auto done = download(index, files->second, item["Reused"].flag()); !done) {
+        if (const auto done = download(index, files->second, item.reused); !done) {
             problem_ = done.error().message;
             missing.push_back(item);
         }
@@ -334,12 +345,14 @@ void ResultCollector::print_summary() const {
     warn_of_empty_items();
 }
 
-bool ResultCollector::finish(const Value::List& items) {
-    const auto has_succeeded = [](Doc item) { return item["Outcome"].text() == "succeeded"; };
+bool ResultCollector::finish(const std::vector<model::JobItem>& items) {
+    const auto has_succeeded = [](const model::JobItem& item) {
+        return item.outcome == "succeeded";
+    };
     if (group_["Output"].list().empty() || std::ranges::none_of(items, has_succeeded)) {
         return true;
     }
-    std::vector<Doc> missing = download_remaining(items);
+    std::vector<model::JobItem> missing = download_remaining(items);
     for (int pass = 1; pass < kResultFinalPasses && !missing.empty(); ++pass) {
         context_.env().sleep(kResultPollInterval);
         missing = download_remaining(items);
@@ -350,7 +363,8 @@ bool ResultCollector::finish(const Value::List& items) {
     }
     std::string inputs;
     for (std::size_t i = 0; i < std::min(missing.size(), kMissingResultsShown); ++i) {
-        inputs += (i == 0 ? "" : ", ") + missing[i]["Input"].text_or("the command");
+        inputs +=
+            (i == 0 ? "" : ", ") + (missing[i].input.empty() ? "the command" : missing[i].input);
     }
     context_.error(
         "Cannot download the results of {}{}: {}.",

@@ -6,6 +6,7 @@
 #include "cli/context.h"
 #include "cli/submit/download_record.h"
 #include "cli/submit/result_files.h"
+#include "model/answers/item_responses.h"
 
 #include <cstdint>
 #include <map>
@@ -22,12 +23,12 @@ public:
 
     /// Downloads what the items of this job version have stored so far, unless it has just done so.
     /// A failure is left for finish() to report.
-    void poll(std::int64_t version);
+    void poll(std::uint64_t version);
     /// Downloads the remaining results of the successful `items`, and prints a summary. Returns
     /// false if results are missing.
-    bool finish(const Value::List& items);
+    bool finish(const std::vector<model::JobItem>& items);
     /// Returns the successful `items` whose results are neither stored nor in the directory.
-    Result<std::vector<Doc>> find_lost(const Value::List& items);
+    Result<std::vector<model::JobItem>> find_lost(const std::vector<model::JobItem>& items);
     /// Returns true if finish() could not download results that the items have stored.
     bool is_incomplete() const { return is_incomplete_; }
 
@@ -37,9 +38,10 @@ private:
     using Listing = std::map<Attempt, Value::List>;
 
     static Attempt attempt_of(Doc file);
+    static Attempt attempt_of(const model::JobItem& item);
     Result<Listing> list();
     /// Marks the successful items as complete that are not `stored`, but were downloaded earlier.
-    void find_local_copies(const Value::List& items, const Listing& stored);
+    void find_local_copies(const std::vector<model::JobItem>& items, const Listing& stored);
     Result<void> claim_paths(std::int64_t index, const Value::List& files);
     std::string path_of(std::int64_t index, const std::string& name) const;
     Result<void> note_omitted_links(Doc file);
@@ -47,7 +49,7 @@ private:
     Result<Value::Map> read_summary(const Value::List& files);
     Result<void> download(std::int64_t index, const Value::List& files, bool keeps_existing);
     /// Returns the items whose results are missing.
-    std::vector<Doc> download_remaining(const Value::List& items);
+    std::vector<model::JobItem> download_remaining(const std::vector<model::JobItem>& items);
     bool has_unmatched_pattern() const;
     void warn_of_empty_items() const;
     void print_summary() const;

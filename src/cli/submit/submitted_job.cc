@@ -10,12 +10,13 @@
 #include "cli/output/one_line.h"
 #include "cli/output/tables.h"
 #include "cli/requests/connection.h"
+#include "cli/requests/decode.h"
 #include "cli/requests/wait.h"
 #include "cli/submit/item_watcher.h"
 #include "cli/submit/progress_bar.h"
 #include "cli/submit/result_collector.h"
+#include "model/allocation/alloc_list_stub.h"
 #include "model/runs/node_faults.h"
-#include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
 
 #include <algorithm>
@@ -39,7 +40,7 @@ constexpr std::int64_t kFailureLogBytes = 2000;
 class NextCommands {
 public:
     NextCommands(const Context& context, const SubmittedJob& submitted)
-        : program_(context.program()), job_(shell_word(Doc(submitted.job)["ID"].text())) {
+        : program_(context.program()), job_(shell_word(submitted.spec.id)) {
         // The token is left out, because these lines end up in logs.
         for (const char* flag :
              {"address", "region", "namespace", "ca-cert", "client-cert", "client-key"}) {
@@ -80,10 +81,11 @@ public:
     SubmittedJobFollower(const Context& context, Api& api, const SubmittedJob& submitted)
         : context_(context),
           api_(api),
-          id_(Doc(submitted.job)["ID"].text()),
-          group_(Doc(submitted.job)["TaskGroups"].at(0)),
-          task_(group_["Tasks"].at(0)["Name"].text()),
-          is_submitted_(!Doc(submitted.job)["Meta"][model::kSubmittedMeta].is_null()),
+          id_(submitted.spec.id),
+          submitted_(submitted),
+          group_(submitted.group()),
+          task_(submitted.task().name),
+          submission_(model::submission_of(submitted.spec)),
           next_(context, submitted),
           bar_(context),
           watcher_(context, api, id_, [this](const std::string& line) { note(line); }),
@@ -92,31 +94,29 @@ public:
     /// Returns the exit code of a command whose streams were in a session. It prints nothing after
     /// an ordinary exit.
     Result<int> finish_session() {
-        NL_TRY(const Value response, watcher_.all());
-        const Doc items(response);
+        NL_TRY(const model::JobItems items, watcher_.all());
         acknowledge_failure(items);
-        const Doc item = items["Items"].at(0);
-        const std::string outcome = item["Outcome"].text();
-        const std::int64_t code = item["ExitCode"].integer();
+        const model::JobItem item = only_item(items);
+        const std::string& outcome = item.outcome;
+        const std::int64_t code = item.exit_code.value_or(0);
         if (outcome == "succeeded" || (outcome == "failed" && code > 0)) {
             return static_cast<int>(std::min(code, kSubmitExitMax));
         }
-        if (const std::int64_t signal = item["Signal"].integer();
-            outcome == "failed" && signal > 0) {
+        if (const std::int64_t signal = item.signal; outcome == "failed" && signal > 0) {
             return kSubmitExitBySignal + static_cast<int>(signal);
         }
-        context_.error("{}: {}", id_, items["Reason"].text_or(reason_of(item, true)));
-        return outcome == "timed out"                ? kSubmitExitTimedOut
-               : outcome == "out of memory"          ? kSubmitExitBySignal + SIGKILL
-               : items["Status"].text() == "stopped" ? kSubmitExitStopped
-                                                     : 1;
+        context_.error("{}: {}", id_, items.reason.empty() ? reason_of(item, true) : items.reason);
+        return outcome == "timed out"       ? kSubmitExitTimedOut
+               : outcome == "out of memory" ? kSubmitExitBySignal + SIGKILL
+               : items.status == "stopped"  ? kSubmitExitStopped
+                                            : 1;
     }
 
     int run() {
         const InterruptNotice notice(
             fmt::format("\nThe job {} continues.\n{}\n", id_, next_.attach_or_cancel())
         );
-        const bool is_array = !group_["Each"].is_null() || group_["Count"].integer() > 1;
+        const bool is_array = !group_.each.is_null() || group_.count > 1;
         const Result<int> code = is_array ? follow_array() : follow_command();
         if (code) {
             return *code;
@@ -134,10 +134,9 @@ private:
     }
 
     /// Work that is not replaced waits for its node, however long that takes.
-    Result<Value> next_counts() {
+    Result<model::JobItems> next_counts() {
         constexpr Duration kNodeCheckInterval = seconds(5);
-        const bool waits_for_node =
-            !group_["Disconnect"]["Replace"].is_null() && !group_["Disconnect"]["Replace"].flag();
+        const bool waits_for_node = group_.disconnect && !group_.disconnect->replace.value_or(true);
         if (waits_for_node && context_.env().now() >= nodes_checked_ + kNodeCheckInterval) {
             nodes_checked_ = context_.env().now();
             const Value summary = api_.get_for_display({"job", id_, "summary"});
@@ -145,6 +144,12 @@ private:
             report_faulty_nodes(summary);
         }
         return watcher_.next();
+    }
+
+    std::vector<model::AllocListStub> allocations() {
+        return for_display(
+            decode_rows<model::AllocListStub>(api_.get_for_display({"job", id_, "allocations"}))
+        );
     }
 
     void report_faulty_nodes(Doc summary) {
@@ -156,34 +161,29 @@ private:
     }
 
     void report_unreachable_nodes(Doc summary) {
-        const std::int64_t count = summary["Summary"][group_["Name"].text()]["Unknown"].integer();
+        const std::int64_t count = summary["Summary"][group_.name]["Unknown"].integer();
         if (std::exchange(unreachable_, count) >= count) {
             return;
         }
-        const Value allocs = api_.get_for_display({"job", id_, "allocations"});
-        for (const Doc alloc : Doc(allocs).list()) {
-            if (alloc["ClientStatus"].text() == "unknown") {
+        for (const model::AllocListStub& alloc : allocations()) {
+            if (alloc.client_status == model::AllocClientStatus::Unknown) {
                 note(fmt::format(
                     "Waiting for node {}, which is unreachable but may still run the command. To "
                     "run it again: {} alloc stop {}",
-                    alloc["NodeName"].text(),
+                    alloc.node_name,
                     context_.program(),
-                    alloc["ID"].text()
+                    alloc.id.str()
                 ));
             }
         }
     }
 
     /// Tells the servers that the user sees this failure, so that it alarms no operator.
-    void acknowledge_failure(Doc items) {
-        if (!is_submitted_ || items["Status"].text() != "failed") {
+    void acknowledge_failure(const model::JobItems& items) {
+        if (!submission_.is_submitted || items.status != "failed") {
             return;
         }
-        const Value::Map event{
-            {"Target", Value::Map{{"Group", group_["Name"].text()}}},
-            {"Message", std::string(model::kFailureSeenMessage)}
-        };
-        const auto recorded = api_.put({"job", id_, "scale"}, {}, event);
+        const auto recorded = add_submission_note(api_, submitted_, model::failure_seen_note());
         if (!recorded && is_temporary(recorded.error())) {
             note(
                 "The cluster may notify its operators of this failure: " + recorded.error().message
@@ -195,45 +195,39 @@ private:
         note("Waiting for " + id_ + ".");
         std::int64_t reused = 0;
         while (true) {
-            NL_TRY(const Value response, next_counts());
-            const Doc counts(response);
-            if (counts["Reused"].integer() > reused) {
-                reused = counts["Reused"].integer();
-                note(fmt::format(
-                    "{} of {} items have already succeeded.", reused, counts["Total"].integer()
-                ));
+            NL_TRY(const model::JobItems counts, next_counts());
+            if (counts.reused > reused) {
+                reused = counts.reused;
+                note(fmt::format("{} of {} items have already succeeded.", reused, counts.total));
             }
-            if (have_items_ended(counts)) {
+            if (counts.have_ended()) {
                 break;
             }
             bar_.update(counts);
-            if (counts["Succeeded"].integer() > reused) {
-                results_.poll(counts["JobVersion"].integer());
+            if (counts.succeeded > reused) {
+                results_.poll(counts.job_version);
             }
         }
-        NL_TRY(const Value response, watcher_.all());
-        const Doc items(response);
+        NL_TRY(const model::JobItems items, watcher_.all());
         acknowledge_failure(items);
         bar_.clear();
         const bool has_results = collect(items);
-        const std::int64_t succeeded = items["Succeeded"].integer();
+        const std::int64_t succeeded = items.succeeded;
         note(fmt::format(
             "{} of {} items succeeded. Their output: {}",
             succeeded,
-            items["Total"].integer(),
+            items.total,
             next_.on_job("logs")
         ));
-        print_killed_leftovers(items["Items"].list());
+        print_killed_leftovers(items.items);
         if (report_unmet_dependency(items)) {
             return kSubmitExitStopped;
         }
-        if (succeeded == items["Total"].integer()) {
+        if (succeeded == items.total) {
             return has_results ? 0 : 1;
         }
-        print_failed_items(items["Items"].list());
-        note(
-            "To run only the others again:\n  " + next_.resume(raised_limits(items["Items"].list()))
-        );
+        print_failed_items(items.items);
+        note("To run only the others again:\n  " + next_.resume(raised_limits(items.items)));
         const Value upgrade = api_.get_for_display({"operator", "upgrade"});
         if (succeeded > 0 && !Doc(upgrade)["FinalizeTime"].text().empty() &&
             Doc(upgrade)["FeatureLevel"].integer() < agent::feature_levels().item_records) {
@@ -242,12 +236,17 @@ private:
                 std::string(context_.program()) + " cluster upgrade -finalize"
             );
         }
-        return items["Status"].text() == "stopped" ? kSubmitExitStopped : 1;
+        return items.status == "stopped" ? kSubmitExitStopped : 1;
     }
 
-    bool report_unmet_dependency(Doc items) {
-        const std::string reason = items["Reason"].text();
-        if (reason.empty() || items["Status"].text() != "stopped") {
+    /// A job that has ended without any item is treated as one that was stopped.
+    static model::JobItem only_item(const model::JobItems& items) {
+        return items.items.empty() ? model::JobItem{} : items.items.front();
+    }
+
+    bool report_unmet_dependency(const model::JobItems& items) {
+        const std::string& reason = items.reason;
+        if (reason.empty() || items.status != "stopped") {
             return false;
         }
         context_.error("{}: {}.", id_, reason);
@@ -255,14 +254,12 @@ private:
         return true;
     }
 
-    void print_killed_leftovers(const Value::List& items) {
+    void print_killed_leftovers(const std::vector<model::JobItem>& items) {
         std::vector<Row> rows{{"Input", "Killed"}};
         std::int64_t count = 0;
-        for (const Doc item : items) {
-            if (!item["Killed"].text().empty() && ++count <= std::int64_t{kFailuresExplainedMax}) {
-                rows.push_back(
-                    {one_line(item["Input"].text(), kFailureTextWidth), item["Killed"].text()}
-                );
+        for (const model::JobItem& item : items) {
+            if (!item.killed.empty() && ++count <= std::int64_t{kFailuresExplainedMax}) {
+                rows.push_back({one_line(item.input, kFailureTextWidth), item.killed});
             }
         }
         if (count > 0) {
@@ -276,10 +273,10 @@ private:
         }
     }
 
-    void print_failed_items(const Value::List& items) {
+    void print_failed_items(const std::vector<model::JobItem>& items) {
         std::vector<Row> rows{{"Input", "Reason"}};
-        for (const Doc item : items) {
-            const std::string outcome = item["Outcome"].text();
+        for (const model::JobItem& item : items) {
+            const std::string& outcome = item.outcome;
             if (outcome == "succeeded" || outcome == "stopped" || outcome == "waiting") {
                 continue;
             }
@@ -291,7 +288,9 @@ private:
                 reason += ": " + last;
             }
             rows.push_back(
-                {one_line(item["Input"].text_or(item["Index"].integer_text()), kFailureTextWidth),
+                {one_line(
+                     item.input.empty() ? std::to_string(item.index) : item.input, kFailureTextWidth
+                 ),
                  one_line(reason, kFailureTextWidth)}
             );
         }
@@ -303,68 +302,66 @@ private:
     Result<int> follow_command() {
         bool has_ended = false;
         while (!has_ended) {
-            NL_TRY(const Value counts, next_counts());
-            has_ended = have_items_ended(counts);
-            relay_attempts(Doc(counts)["JobVersion"].integer());
+            NL_TRY(const model::JobItems counts, next_counts());
+            has_ended = counts.have_ended();
+            relay_attempts(counts.job_version);
         }
-        NL_TRY(const Value response, watcher_.all());
-        const Doc items(response);
+        NL_TRY(const model::JobItems items, watcher_.all());
         acknowledge_failure(items);
         if (report_unmet_dependency(items)) {
             return kSubmitExitStopped;
         }
-        const Doc item = items["Items"].at(0);
-        const std::string outcome = item["Outcome"].text();
-        if (item["StartTime"].integer() != 0 && outcome != "lost") {
-            relay(item["AllocID"].text(), true);
+        const model::JobItem item = only_item(items);
+        const std::string& outcome = item.outcome;
+        if (item.start_time != 0 && outcome != "lost") {
+            relay(item.alloc_id.str(), true);
         }
         const bool has_results = collect(items);
         if (outcome == "succeeded") {
             return has_results && !lacks_output_ ? 0 : 1;
         }
-        const std::int64_t code = item["ExitCode"].integer();
+        const std::int64_t code = item.exit_code.value_or(0);
         if (outcome == "failed" && code > 0) {
             return static_cast<int>(std::min(code, kSubmitExitMax));
         }
         context_.error("{}: {}", id_, reason_of(item, true));
-        if (const std::string limits = raised_limits(items["Items"].list()); !limits.empty()) {
+        if (const std::string limits = raised_limits(items.items); !limits.empty()) {
             note("To run it again with a higher limit:\n  " + next_.resume(limits));
         }
         if (outcome == "timed out" || outcome == "out of memory") {
             return outcome == "timed out" ? kSubmitExitTimedOut : kSubmitExitBySignal + SIGKILL;
         }
-        return items["Status"].text() == "stopped" ? kSubmitExitStopped : 1;
+        return items.status == "stopped" ? kSubmitExitStopped : 1;
     }
 
     /// Relays the output of each attempt in turn. If the list cannot be read, a later call catches
     /// up.
-    void relay_attempts(std::int64_t version) {
-        Value::List allocs = Doc(api_.get_for_display({"job", id_, "allocations"})).list();
-        std::ranges::sort(allocs, {}, [](Doc alloc) { return alloc["CreateIndex"].integer(); });
-        for (const Doc alloc : allocs) {
-            const std::string id = alloc["ID"].text();
-            if (alloc["JobVersion"].integer() != version || relayed_.contains(id)) {
+    void relay_attempts(std::uint64_t version) {
+        std::vector<model::AllocListStub> allocs = allocations();
+        std::ranges::sort(allocs, {}, &model::AllocListStub::create_index);
+        for (const model::AllocListStub& alloc : allocs) {
+            const std::string id = alloc.id.str();
+            if (alloc.job_version != version || relayed_.contains(id)) {
                 continue;
             }
-            const std::string status = alloc["ClientStatus"].text();
-            const Doc task = alloc["TaskStates"][task_];
-            if (alloc["ClientDescription"].text() == model::kRequeuedDescription) {
+            const auto task = alloc.task_states.find(task_);
+            if (alloc.client_description == model::kRequeuedDescription) {
                 continue;
             }
-            if (status == "lost") {
+            if (alloc.client_status == model::AllocClientStatus::Lost) {
                 relay_.reset();
                 relayed_.insert(id);
                 note(
                     "The node that ran the command was lost. The command starts again on another "
                     "one."
                 );
-            } else if (!read_time(task["StartedAt"]).is_zero()) {
-                const bool has_exited = task["State"].text() == "dead";
+            } else if (task != alloc.task_states.end() && !task->second.started_at.is_zero()) {
+                const bool has_exited = task->second.state == "dead";
                 relay(id, has_exited);
                 if (!has_exited) {
                     return;
                 }
-                if (!alloc["FollowupEvalID"].text().empty()) {
+                if (!alloc.followup_eval_id.is_nil()) {
                     note("The command failed, and will be retried.");
                 }
             }
@@ -392,8 +389,8 @@ private:
         }
     }
 
-    bool collect(Doc items) {
-        const bool has_results = results_.finish(items["Items"].list());
+    bool collect(const model::JobItems& items) {
+        const bool has_results = results_.finish(items.items);
         if (results_.is_incomplete()) {
             note("To download them later: " + next_.attach());
             note("To run what is lost again: " + next_.resume(""));
@@ -402,8 +399,8 @@ private:
     }
 
     /// `reads_events` allows a request for the node's own explanation.
-    std::string reason_of(Doc item, bool reads_events) {
-        const std::string outcome = item["Outcome"].text();
+    std::string reason_of(const model::JobItem& item, bool reads_events) {
+        const std::string& outcome = item.outcome;
         if (outcome == "out of memory") {
             return fmt::format("out of memory (limit {} MiB)", memory_limit_mb(item));
         }
@@ -415,49 +412,49 @@ private:
                    : outcome == "cancelled" ? outcome
                                             : "stopped";
         }
-        if (const std::int64_t code = item["ExitCode"].integer(); code > 0) {
+        if (const std::int64_t code = item.exit_code.value_or(0); code > 0) {
             return fmt::format("exit code {}", code);
         }
         const Value alloc =
-            reads_events ? api_.get_for_display({"allocation", item["AllocID"].text()}) : Value();
+            reads_events ? api_.get_for_display({"allocation", item.alloc_id.str()}) : Value();
         const auto failure = first_failure(Doc(alloc));
         return failure ? failure->text : Doc(alloc)["ClientDescription"].text_or("failed");
     }
 
-    std::string last_error_line(Doc item) {
-        const TaskLog log{item["AllocID"].text(), task_, "stderr"};
+    std::string last_error_line(const model::JobItem& item) {
+        const TaskLog log{item.alloc_id.str(), task_, "stderr"};
         return std::string(
             strings::trim(last_lines(log_tail_for_display(api_, log, kFailureLogBytes), 1))
         );
     }
 
     /// An item's record has only its reservation.
-    std::int64_t memory_limit_mb(Doc item) const {
-        const Doc resources = group_["Tasks"].at(0)["Resources"];
-        return std::max(item["MemoryMB"].integer(), resources["MemoryMaxMB"].integer());
+    std::int64_t memory_limit_mb(const model::JobItem& item) const {
+        const auto& resources = submitted_.task().resources;
+        return std::max(item.memory_mb, resources ? resources->memory_max_mb : 0);
     }
+
+    bool has_own_time_limit() const { return group_.max_run_duration.value_or(Duration{}).ns > 0; }
 
     /// The servers give the team's limit to a job that has none.
     Duration time_limit() {
         if (!time_limit_) {
-            const Value stored = group_["MaxRunDuration"].integer() > 0
-                                     ? Value()
-                                     : api_.get_for_display({"job", id_});
-            const Doc group = stored.is_null() ? group_ : Doc(stored)["TaskGroups"].at(0);
-            time_limit_ = Duration{group["MaxRunDuration"].integer()};
+            const Value stored =
+                has_own_time_limit() ? Value() : api_.get_for_display({"job", id_});
+            const Result<SubmittedJob> job = submitted_job_of(stored);
+            time_limit_ = (job ? job->group() : group_).max_run_duration.value_or(Duration{});
         }
         return *time_limit_;
     }
 
     /// Returns the flags that double each limit that an item has reached.
-    std::string raised_limits(const Value::List& items) {
+    std::string raised_limits(const std::vector<model::JobItem>& items) {
         std::string memory;
         std::string time;
-        for (const Doc item : items) {
-            if (item["Outcome"].text() == "out of memory") {
+        for (const model::JobItem& item : items) {
+            if (item.outcome == "out of memory") {
                 memory = fmt::format(" -memory {}M", memory_limit_mb(item) * 2);
-            } else if (item["Outcome"].text() == "timed out" &&
-                       group_["MaxRunDuration"].integer() > 0) {
+            } else if (item.outcome == "timed out" && has_own_time_limit()) {
                 time = " -time " + short_duration(time_limit() * 2);
             }
         }
@@ -467,9 +464,10 @@ private:
     const Context& context_;
     Api& api_;
     const std::string id_;
-    const Doc group_;
+    const SubmittedJob& submitted_;
+    const model::TaskGroup& group_;
     const std::string task_;
-    const bool is_submitted_;
+    const model::Submission submission_;
     const NextCommands next_;
     ProgressBar bar_;
     ItemWatcher watcher_;
@@ -487,21 +485,46 @@ private:
 
 }  // namespace
 
+Result<SubmittedJob> submitted_job_of(Value job, std::string directory) {
+    NL_TRY_OR(model::Job spec, wire::from_value<model::Job>(job), "cannot read the job");
+    const auto has_no_task = [](const model::TaskGroup& group) { return group.tasks.empty(); };
+    if (spec.task_groups.empty() || std::ranges::any_of(spec.task_groups, has_no_task)) {
+        return failure("job \"{}\" has no task", spec.id);
+    }
+    return SubmittedJob{
+        .job = std::move(job), .spec = std::move(spec), .directory = std::move(directory)
+    };
+}
+
+Result<void> add_submission_note(
+    Api& api, const SubmittedJob& submitted, const model::ScalingEvent& note
+) {
+    Value::Map event{
+        {"Target", Value::Map{{"Group", submitted.group().name}}}, {"Message", note.message}
+    };
+    if (!note.meta.empty()) {
+        event["Meta"] = note.meta;
+    }
+    NL_TRY_VOID(api.put({"job", submitted.spec.id, "scale"}, {}, event));
+    return {};
+}
+
 Result<void> await_stopped_items(const Context& context, Api& api, const SubmittedJob& submitted) {
     constexpr Duration kExitReportedWithin = seconds(10);
-    const Doc job(submitted.job);
-    if (!job["Stop"].flag()) {
+    if (!submitted.spec.stop) {
         return {};
     }
-    const Duration grace{job["TaskGroups"].at(0)["Tasks"].at(0)["KillTimeout"].integer()};
+    const Duration grace = submitted.task().kill_timeout;
     bool has_said = false;
     for (Wait wait(context.env(), &api, {.timeout = grace + kExitReportedWithin});
          wait.next_round();) {
         NL_TRY(
-            const Value items,
-            api.find_if_allowed({"job", job["ID"].text(), "items"}, {{"summary", "true"}})
+            const model::JobItems items,
+            decode_response<model::JobItems>(
+                api.find_if_allowed({"job", submitted.spec.id, "items"}, {{"summary", "true"}})
+            )
         );
-        if (Doc(items)["Running"].integer() == 0) {
+        if (items.running == 0) {
             return {};
         }
         if (!std::exchange(has_said, true)) {
@@ -515,36 +538,30 @@ Result<void> await_stopped_items(const Context& context, Api& api, const Submitt
 }
 
 Result<void> discard_lost_results(const Context& context, Api& api, const SubmittedJob& submitted) {
-    const Doc job(submitted.job);
-    const Doc group = job["TaskGroups"].at(0);
     // Only a command that downloads the results knows where they are, and may read them.
-    if (group["Output"].list().empty() || !context.on("wait")) {
+    if (submitted.group().output.empty() || !context.on("wait")) {
         return {};
     }
-    const std::string id = job["ID"].text();
-    NL_TRY(const Value response, api.get({"job", id, "items"}));
-    const Doc items(response);
-    if (!have_items_ended(items)) {
+    const std::string& id = submitted.spec.id;
+    NL_TRY(
+        const model::JobItems items, decode_response<model::JobItems>(api.get({"job", id, "items"}))
+    );
+    if (!items.have_ended()) {
         return {};
     }
     NL_TRY(
         const auto lost,
-        ResultCollector(context, api, job, submitted.directory).find_lost(items["Items"].list())
+        ResultCollector(context, api, submitted.job, submitted.directory).find_lost(items.items)
     );
     if (lost.empty()) {
         return {};
     }
     Value::List allocs;
-    for (const Doc item : lost) {
-        allocs.emplace_back(item["AllocID"].text());
+    for (const model::JobItem& item : lost) {
+        allocs.emplace_back(item.alloc_id.str());
     }
-    const Value::Map event{
-        {"Target", Value::Map{{"Group", group["Name"].text()}}},
-        {"Message", "job submit found no copy of some results"},
-        {"Meta", Value::Map{{model::kLostResultsMeta, std::move(allocs)}}}
-    };
-    NL_TRY_VOID(api.put({"job", id, "scale"}, {}, event));
-    if (items["Succeeded"].integer() == items["Total"].integer()) {
+    NL_TRY_VOID(add_submission_note(api, submitted, model::lost_results_note(std::move(allocs))));
+    if (items.succeeded == items.total) {
         // Registering a successful job unchanged would start nothing.
         NL_TRY_VOID(api.remove({"job", id}));
     }
@@ -553,7 +570,9 @@ Result<void> discard_lost_results(const Context& context, Api& api, const Submit
         fmt::format(
             "Running {}{} again, because no copy of the results can be read, here or in the "
             "cluster.",
-            one_line(lost.front()["Input"].text_or("the command"), kFailureTextWidth),
+            one_line(
+                lost.front().input.empty() ? "the command" : lost.front().input, kFailureTextWidth
+            ),
             lost.size() > 1 ? fmt::format(" and {} more", lost.size() - 1) : ""
         )
     );
@@ -561,7 +580,7 @@ Result<void> discard_lost_results(const Context& context, Api& api, const Submit
 }
 
 int leave_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted) {
-    const std::string id = Doc(submitted.job)["ID"].text();
+    const std::string& id = submitted.spec.id;
     context.ui().line(id);
     const Result<void> placed = ItemWatcher(context, api, id, {}).check_placement();
     if (!placed) {

@@ -2,6 +2,7 @@
 // What `job submit` does once its job is registered.
 
 #include "cli/context.h"
+#include "model/runs/submission.h"
 
 #include <string>
 
@@ -11,11 +12,23 @@ namespace nl::cli {
 inline constexpr int kSubmitExitUnplaced = 2;
 
 struct SubmittedJob {
-    /// A batch job with one task, in the API's form.
+    /// In the API's form, which keeps the fields that only newer servers know.
     Value job;
+    /// The same job. It has at least one group, and each group has a task.
+    model::Job spec;
     /// Where its results are downloaded.
     std::string directory;
+
+    const model::TaskGroup& group() const { return spec.task_groups.front(); }
+    const model::Task& task() const { return group().tasks.front(); }
 };
+
+Result<SubmittedJob> submitted_job_of(Value job, std::string directory = ".");
+
+/// Records one of the notes of model/runs/submission.h.
+Result<void> add_submission_note(
+    Api& api, const SubmittedJob& submitted, const model::ScalingEvent& note
+);
 
 /// Waits until the items of a stopped job have exited, or their grace period is over. Resumed items
 /// would otherwise start before a checkpoint is saved, or have their results overwritten.

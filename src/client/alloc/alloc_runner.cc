@@ -11,8 +11,7 @@
 #include "model/job/change_modes.h"
 #include "model/job/published_delay.h"
 #include "model/runs/steps.h"
-#include "model/runs/submitted.h"
-#include "model/runs/submitter.h"
+#include "model/runs/submission.h"
 
 #include <algorithm>
 #include <utility>
@@ -118,7 +117,7 @@ void AllocRunner::start(RunnerContext& c, bool previous_ran_here) {
         const Ticket ticket = c.tickets.issue(alloc_->id);
         directory_ticket_ = ticket;
         const bool is_private = group_ != nullptr && group_->tasks.size() == 1 &&
-                                group_->tasks[0].driver == model::kUserDriver;
+                                model::runs_as_submitter(*group_);
         c.out.files.push_back({ticket, env::MakeAllocDir{alloc_->id, is_private}});
         follow_previous(c, previous_ran_here);
         measure_due_ = c.now.instant + kFirstMeasure;
@@ -130,7 +129,7 @@ void AllocRunner::release_directory(RunnerContext& c) {
     released_ = true;
     release_ticket_ = c.tickets.issue(alloc_->id);
     env::ReleaseAllocDir work{alloc_->id};
-    if (tasks_.size() == 1 && alloc_->job->meta.contains(model::kSubmittedMeta)) {
+    if (tasks_.size() == 1 && model::submission_of(*alloc_->job).is_submitted) {
         const TaskRunner& runner = *tasks_.front();
         const bool was_stopped = std::ranges::count(runner.state().events, "Killed", &model::TaskEvent::type) > 0;
         if (!runner.state().failed && !was_stopped && runner.task().volume_mounts.empty()) {

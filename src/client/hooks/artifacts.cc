@@ -4,7 +4,7 @@
 #include "client/hooks/output_uploader.h"
 #include "client/hooks/task_hooks.h"
 #include "client/lifecycle/task_events.h"
-#include "model/runs/submitted.h"
+#include "model/runs/submission.h"
 
 namespace nl::client {
 namespace {
@@ -25,7 +25,7 @@ StringMap image_fetch_options(const TaskHookContext& c, const env::FetchArtifact
     if (is_array || fetch.options.contains("cache")) {
         out["cache"] = "true";
     }
-    if (!c.alloc.job->meta.contains(model::kSubmittedMeta)) {
+    if (!model::submission_of(*c.alloc.job).is_submitted) {
         return out;
     }
     // It has the times of the uploaded files.

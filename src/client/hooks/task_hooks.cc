@@ -1,6 +1,6 @@
 #include "client/hooks/task_hooks.h"
 
-#include "model/runs/submitter.h"
+#include "model/runs/submission.h"
 
 #include <array>
 #include <span>
@@ -18,7 +18,7 @@ std::vector<std::unique_ptr<TaskHook>> make_task_hooks(const HookInputs& inputs)
         make_validate_hook, make_logs_hook, make_resources_hook, make_submitter_hook, make_devices_hook
     };
     using Makers = std::span<const decltype(kMakers)::value_type>;
-    const bool is_submitters = inputs.task.driver == model::kUserDriver;
+    const bool is_submitters = model::is_submitter_task(inputs.task);
     for (const auto make : is_submitters ? Makers(kSubmitterMakers) : Makers(kMakers)) {
         if (auto hook = make(inputs)) {
             hooks.push_back(std::move(hook));

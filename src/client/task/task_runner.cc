@@ -11,7 +11,7 @@
 #include "model/runs/node_faults.h"
 #include "model/runs/signal_target.h"
 #include "model/runs/steps.h"
-#include "model/runs/submitted.h"
+#include "model/runs/submission.h"
 #include "model/runs/submitter.h"
 
 #include <algorithm>
@@ -259,7 +259,7 @@ void TaskRunner::start(RunnerContext& c) {
         !task_->lifecycle && std::ranges::any_of(group_->tasks, is_sidecar_with_signal);
     spec_.is_batch = model::runs_to_completion(*alloc_->job, *group_) &&
                      !restarts_on_success(*alloc_->job, *group_, *task_);
-    if (alloc_->job->meta.contains(model::kSubmittedMeta)) {
+    if (model::submission_of(*alloc_->job).is_submitted) {
         // A process pool waits forever for a worker that was killed.
         spec_.stops_on_oom = true;
         constexpr std::int64_t kDefaultShmMb = 64;
@@ -355,7 +355,7 @@ void TaskRunner::on_recovered(RunnerContext& c) {
     schedule_due_ = has_schedule() ? Instant{} : Instant::max();
     // A task that ended with its machine counts as running until its driver tells: nothing may
     // be written before the memory for its secrets is there.
-    if (task_->driver != model::kUserDriver) {
+    if (!model::is_submitter_task(*task_)) {
         directory_ticket_ = c.tickets.issue(alloc_->id);
         c.out.files.push_back({directory_ticket_, task_directory(*alloc_, *task_, true)});
     }
@@ -447,7 +447,7 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
     }
     ExitResult reported = result;
     // The driver of items measures every supervised task, whose events must stay as in Nomad.
-    if (task_->driver != model::kUserDriver) {
+    if (!model::is_submitter_task(*task_)) {
         reported.stdout_bytes.reset();
     }
     add_event(c, events::terminated(reported));
@@ -484,7 +484,7 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
         return;
     }
     // A pipeline exits with 0 when the memory limit kills any but its last program.
-    if (result.oom_killed && alloc_->job->meta.contains(model::kSubmittedMeta)) {
+    if (result.oom_killed && model::submission_of(*alloc_->job).is_submitted) {
         decide(c, restarts_.after_failure(c.now.wall, c.rng), last_error);
         return;
     }
@@ -663,7 +663,7 @@ Result<void> TaskRunner::signal(RunnerContext& c, int number) {
         return fail(ErrorCode::FailedPrecondition, "Task not running");
     }
     const int plain = model::number_of_signal(number);
-    if (plain != number && task_->driver != model::kUserDriver) {
+    if (plain != number && !model::is_submitter_task(*task_)) {
         return fail(
             ErrorCode::InvalidArgument, "only a signal for `job submit -here` can have a target"
         );

@@ -11,7 +11,7 @@
 #include <map>
 #include <set>
 #include "jobspec/publish_options.h"
-#include "model/runs/submitter.h"
+#include "model/runs/submission.h"
 
 namespace nl::jobspec {
 namespace {
@@ -348,7 +348,7 @@ void job_warnings(const Job& job, const ValidateOptions& options, Mistakes& out)
     for (const TaskGroup& group : job.task_groups) {
         for (const model::Task& task : group.tasks) {
             if (!options.memory_oversubscription && task.resources &&
-                task.resources->memory_max_mb != 0 && task.driver != model::kUserDriver) {
+                task.resources->memory_max_mb != 0 && !model::is_submitter_task(task)) {
                 out.add(
                     "Memory oversubscription is not enabled; Task \"{}.{}\" memory_max value will "
                     "be ignored. Update the Scheduler Configuration to allow oversubscription.",

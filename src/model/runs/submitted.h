@@ -1,5 +1,5 @@
 #pragma once
-// What `job submit` records about its jobs.
+// What `job submit` records about its jobs. submission.h reads it.
 
 #include <string_view>
 
@@ -11,21 +11,11 @@ inline constexpr const char* kSubmittedToWait = "wait";
 inline constexpr const char* kSubmittedDetached = "detach";
 
 /// The key in the job's meta that has the default `max_parallel`, which older servers apply. While
-/// the group has that value, the limit is one item for each core of the eligible nodes.
+/// the group has that value, the limit is one item for each core of the eligible nodes. Removing
+/// the key would restart the running items, so a note makes that value explicit.
 inline constexpr const char* kDefaultParallelMeta = "nomad_lite_default_parallel";
-/// The message of the scaling event, without a count, that makes even that value explicit. Removing
-/// the key would restart the running items.
-inline constexpr std::string_view kExplicitParallelMessage = "job submit has set max_parallel";
 
-/// The message of the scaling event, without a count, that the command adds when it shows a failure
-/// to its user. Unlike a change of the job, that starts no new run.
-inline constexpr std::string_view kFailureSeenMessage =
-    "job submit has shown the failure to its user";
-
-/// The key in the meta of a scaling event without a count. It lists the successful allocations of
-/// whose results the command has found no copy, so that a resumed job runs their items again.
-inline constexpr const char* kLostResultsMeta = "nomad_lite_lost_results";
-/// How the servers' error begins if none of a job's outputs can be listed for that reason.
+/// How the servers' error begins if all of a job's outputs are on nodes that do not respond.
 inline constexpr std::string_view kOutputsUnreachable =
     "the job's outputs are on unreachable nodes";
 

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "model/allocation/device_share.h"
-#include "model/runs/submitter.h"
+#include "model/runs/submission.h"
 #include "sched/assign/devices.h"
 #include "sched/assign/ports.h"
 
@@ -313,7 +313,7 @@ std::expected<void, std::string> NodeUse::assign_cores(
         if (wanted <= 0) {
             continue;
         }
-        const bool is_item = gives_item_cores_ && task.driver == model::kUserDriver;
+        const bool is_item = gives_item_cores_ && model::is_submitter_task(task);
         const std::int64_t millicores = millicores_of(*task.resources);
         auto picked = pick_cores(free, *task.resources);
         if (const auto shared = is_item ? core_for_fraction(millicores) : std::nullopt) {

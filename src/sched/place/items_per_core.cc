@@ -1,30 +1,21 @@
 #include "sched/place/items_per_core.h"
 
 #include "model/node_problems.h"
-#include "model/runs/explicit_limit.h"
-#include "model/runs/submitted.h"
 #include "sched/feasible/feasible.h"
+#include "state/queries/submission_notes.h"
 
 #include <algorithm>
 
 namespace nl::sched {
 
 bool runs_one_item_per_core(const state::Snapshot& snapshot, const model::Job& job) {
-    const auto limit = job.meta.find(model::kDefaultParallelMeta);
-    if (limit == job.meta.end() || job.task_groups.size() != 1) {
+    const std::optional<std::int64_t> limit = model::submission_of(job).default_parallel;
+    if (!limit) {
         return false;
     }
     const model::TaskGroup& group = job.task_groups[0];
-    const state::ScalingEventsRow* events = snapshot.scaling_events(job.namespace_, job.id);
-    const auto marks_limit = [](const model::ScalingEvent& event) {
-        const bool is_of_earlier_release = event.meta.empty();
-        return is_of_earlier_release ? event.message == model::kExplicitParallelMessage
-                                     : event.meta.contains(model::kExplicitParallelMeta);
-    };
-    const bool is_explicit = events != nullptr && events->groups.contains(group.name) &&
-                             std::ranges::any_of(events->groups.at(group.name), marks_limit);
-    return !is_explicit && group.max_parallel > 0 &&
-           limit->second == std::to_string(group.max_parallel);
+    return group.max_parallel > 0 && group.max_parallel == *limit &&
+           !state::submission_notes(snapshot, job, group).has_explicit_parallel;
 }
 
 std::int64_t core_count(const model::Node& node) {

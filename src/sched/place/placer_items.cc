@@ -1,5 +1,6 @@
 // Applies the room of failed services, and the faults of nodes, to the items of `job submit -here`.
 
+#include "model/runs/submission.h"
 #include "sched/place/placer_pass.h"
 #include "sched/place/submitter_items.h"
 #include "sched/turn.h"
@@ -12,7 +13,7 @@ namespace nl::sched {
 namespace {
 
 bool has_item_delays(const Input& input, const model::Job& job) {
-    return std::ranges::any_of(job.task_groups, runs_as_submitter) &&
+    return std::ranges::any_of(job.task_groups, model::runs_as_submitter) &&
            (input.turn == nullptr || !input.turn->is_eventual);
 }
 

@@ -3,6 +3,7 @@
 #include "sched/place/placer_pass.h"
 
 #include "base/check.h"
+#include "model/runs/submission.h"
 #include "sched/assign/devices.h"
 #include "sched/feasible/operators.h"
 #include "sched/place/submitter_items.h"
@@ -294,7 +295,7 @@ std::unique_ptr<Placer::Pass> Placer::make_pass(
     pass->millicores = millicores_asked(group);
     if (const std::int64_t cores = cores_asked(group); cores > 0) {
         pass->extra_cpu.assign(n, 0);
-        const bool is_item = runs_as_submitter(group);
+        const bool is_item = model::runs_as_submitter(group);
         for (std::uint32_t i = 0; i < n; ++i) {
             if (pass->feasible[i] != 0 &&
                 !(is_item && gives_item_cores(snapshot_, candidates_.node(i)))) {

@@ -2,6 +2,7 @@
 
 #include "model/node_problems.h"
 #include "model/runs/node_faults.h"
+#include "model/runs/submission.h"
 #include "model/runs/submitter.h"
 #include "sched/assign/assign.h"
 #include "sched/feasible/candidates.h"
@@ -32,12 +33,8 @@ const model::NodeFault* fault_on_node(
 
 }  // namespace
 
-bool runs_as_submitter(const model::TaskGroup& group) {
-    return !group.tasks.empty() && group.tasks.front().driver == model::kUserDriver;
-}
-
 std::size_t item_capacity(const state::Snapshot& snapshot, const model::TaskGroup& group) {
-    if (!runs_as_submitter(group) || !group.tasks[0].resources ||
+    if (!model::runs_as_submitter(group) || !group.tasks[0].resources ||
         group.tasks[0].resources->cores < 1) {
         return 0;
     }

@@ -8,8 +8,6 @@
 
 namespace nl::sched {
 
-bool runs_as_submitter(const model::TaskGroup& group);
-
 /// Returns true if new items on this node get model::ItemCores instead of dedicated cores.
 bool gives_item_cores(const state::Snapshot& snapshot, const model::Node& node);
 

@@ -1,6 +1,7 @@
 #include "server/nodes/requeued_items.h"
 
 #include "model/runs/node_faults.h"
+#include "model/runs/submission.h"
 #include "sched/place/submitter_items.h"
 #include "state/features.h"
 #include "state/queries/items.h"
@@ -14,7 +15,7 @@ void requeue_after_node_fault(
     WallTime now
 ) {
     const bool is_node_fault = report.client_status == model::AllocClientStatus::Failed &&
-                               sched::runs_as_submitter(alloc.group()) &&
+                               model::runs_as_submitter(alloc.group()) &&
                                !model::node_fault_of(report.task_states).empty();
     if (!is_node_fault || !state::has_node_faults(snapshot)) {
         return;

@@ -2,10 +2,10 @@
 
 #include "model/deploy_marks.h"
 #include "model/runs/output.h"
-#include "model/runs/submitted.h"
 #include "state/features.h"
 #include "state/queries/items.h"
 #include "state/queries/run_values.h"
+#include "state/queries/submission_notes.h"
 
 #include <fmt/format.h>
 
@@ -35,27 +35,6 @@ bool may_be_same(const model::TaskGroup& before, const model::TaskGroup& after) 
     a.output = after.output;
     a.reuse = after.reuse;
     return a == after;
-}
-
-/// Returns the IDs of the allocations that model::kLostResultsMeta names.
-std::set<std::string> lost_results(
-    const state::Snapshot& snapshot, const model::Job& job, const model::TaskGroup& group
-) {
-    std::set<std::string> out;
-    const state::ScalingEventsRow* row = snapshot.scaling_events(job.namespace_, job.id);
-    if (row == nullptr || !row->groups.contains(group.name)) {
-        return out;
-    }
-    for (const model::ScalingEvent& event : row->groups.at(group.name)) {
-        const auto lost = event.meta.find(model::kLostResultsMeta);
-        if (lost == event.meta.end() || lost->second.as_list() == nullptr) {
-            continue;
-        }
-        for (const Value& id : *lost->second.as_list()) {
-            out.insert(id.as_string() != nullptr ? *id.as_string() : "");
-        }
-    }
-    return out;
 }
 
 bool runs_once_per_release(const model::TaskGroup& group) {
@@ -130,7 +109,7 @@ const model::RunStep* earlier_result(
         }
     }
     if (result == nullptr || result->state == StepState::Failed ||
-        !lost_results(snapshot, job, group).empty()) {
+        !state::submission_notes(snapshot, job, group).lost_results.empty()) {
         return nullptr;
     }
     const auto before = snapshot.job_version(job.namespace_, job.id, newest->job_version);
@@ -333,7 +312,7 @@ std::vector<model::ReusedItem> resumable_items(
         return has_same_names && outputs_are_retained(job, all, *run, now);
     };
     std::map<state::VersionOfJob, bool> known;
-    const std::set<std::string> lost = lost_results(snapshot, job, group);
+    const std::set<std::string> lost = state::submission_notes(snapshot, job, group).lost_results;
     return state::reusable_items(
         snapshot.tables(),
         job,

@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "model/runs/steps.h"
+#include "model/runs/submission.h"
 #include "model/runs/submission_numbers.h"
-#include "model/runs/submitter.h"
 #include "model/runs/submitter_notes.h"
 #include "sched/reconcile/item_reruns.h"
 #include "server/runs/run_waits.h"
@@ -273,7 +273,7 @@ void add_alloc_facts(const state::Snapshot& snapshot, JobItem& item) {
         return;
     }
     item.node_name = alloc->node_name();
-    if (alloc->group().tasks.empty() || alloc->group().tasks.front().driver != model::kUserDriver) {
+    if (!model::runs_as_submitter(alloc->group())) {
         return;
     }
     for (const auto& [name, task] : alloc->task_states()) {

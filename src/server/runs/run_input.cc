@@ -3,7 +3,7 @@
 #include "model/runs/output.h"
 #include "model/runs/reused_outputs.h"
 #include "model/runs/steps.h"
-#include "sched/place/submitter_items.h"
+#include "model/runs/submission.h"
 #include "server/runs/earlier_results.h"
 #include "server/runs/empty_lists.h"
 #include "state/queries/item_controls.h"
@@ -245,7 +245,7 @@ void send_groups_only(protocol::AllocChanges& changes) {
 
 void add_item_restarts(protocol::AllocChanges& changes, const state::Snapshot& snapshot) {
     if (std::ranges::none_of(changes.jobs, [](const auto& job) {
-            return std::ranges::any_of(job->task_groups, sched::runs_as_submitter);
+            return std::ranges::any_of(job->task_groups, model::runs_as_submitter);
         })) {
         return;
     }

@@ -1,29 +1,20 @@
 #include "server/verdicts/submissions.h"
 
-#include "model/runs/submitted.h"
-#include "model/runs/submitter.h"
+#include "model/runs/submission.h"
+#include "state/queries/submission_notes.h"
 
 #include <algorithm>
 
 namespace nl::server {
 
 bool is_submitted_to_wait(const model::Job& job) {
-    const auto mode = job.meta.find(model::kSubmittedMeta);
-    return mode != job.meta.end() && mode->second == model::kSubmittedToWait;
+    return model::submission_of(job).is_awaited;
 }
 
 bool is_failure_seen(const state::Snapshot& snapshot, const model::Job& job) {
-    const state::ScalingEventsRow* row = snapshot.scaling_events(job.namespace_, job.id);
-    if (row == nullptr) {
-        return false;
-    }
     Index seen;
-    for (const auto& [group, events] : row->groups) {
-        for (const model::ScalingEvent& event : events) {
-            if (event.message == model::kFailureSeenMessage) {
-                seen = std::max(seen, event.create_index);
-            }
-        }
+    for (const model::TaskGroup& group : job.task_groups) {
+        seen = std::max(seen, state::submission_notes(snapshot, job, group).failure_seen);
     }
     const auto is_later = [&](const state::AllocView alloc) { return alloc.create_index() > seen; };
     return seen > job.job_modify_index &&
@@ -39,7 +30,7 @@ bool is_awaited_only_by_items(const state::Snapshot& snapshot, const model::Node
         const model::TaskGroup& group = alloc.group();
         const bool has_timeout = (group.disconnect && group.disconnect->lost_after.ns > 0) ||
                                  group.max_client_disconnect.value_or(Duration{}).ns > 0;
-        if (!group.tasks.empty() && group.tasks.front().driver == model::kUserDriver) {
+        if (model::runs_as_submitter(group)) {
             has_items = true;
         } else if (has_timeout) {
             return false;

@@ -7,7 +7,7 @@
 #include "base/in_progress.h"
 #include "model/node_problems.h"
 #include "model/runs/steps.h"
-#include "model/runs/submitted.h"
+#include "model/runs/submission.h"
 #include "server/backups/backup_jobs.h"
 #include "server/nodes/connection_events.h"
 #include "server/runs/job_items.h"
@@ -160,8 +160,8 @@ void count_failed_items(
     // clang-format on
     const bool has_ended_badly = verdict.word == verdicts::Word::Failed ||
                                  (verdict.word == verdicts::Word::Stopped && !job.stop);
-    if (!has_ended_badly || !job.meta.contains(model::kSubmittedMeta) ||
-        job.task_groups.size() != 1 || job.task_groups.front().each.is_null()) {
+    const model::Submission submission = model::submission_of(job);
+    if (!has_ended_badly || !submission.is_submitted || !submission.is_array) {
         return;
     }
     const verdicts::StatusSubject subject{job.namespace_, job.id};

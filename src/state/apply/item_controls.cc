@@ -1,8 +1,8 @@
 #include "state/apply/item_controls.h"
 
+#include "model/runs/submission.h"
 #include "model/runs/submission_numbers.h"
 #include "model/runs/submitted.h"
-#include "model/runs/submitter.h"
 #include "state/apply/applied_level.h"
 #include "state/features.h"
 #include "state/queries/attempts.h"
@@ -79,10 +79,8 @@ void stop_item(Applying& a, AllocRow row, std::string_view description) {
 std::shared_ptr<const model::Job> with_item_numbers(
     Applying& a, std::shared_ptr<const model::Job> job, const model::Job* known, bool is_submission
 ) {
-    const bool runs_as_submitter = job->task_groups.size() == 1 &&
-                                   !job->task_groups[0].tasks.empty() &&
-                                   job->task_groups[0].tasks[0].driver == model::kUserDriver;
-    if (!runs_as_submitter || feature_level(a.tables()) < kItemNumbersLevel) {
+    if (!model::submission_of(*job).runs_as_submitter ||
+        feature_level(a.tables()) < kItemNumbersLevel) {
         return job;
     }
     model::Job numbered = *job;

@@ -1,7 +1,7 @@
 #include "state/apply/node_faults.h"
 
 #include "model/runs/node_faults.h"
-#include "model/runs/submitter.h"
+#include "model/runs/submission.h"
 #include "state/apply/applied_level.h"
 #include "state/features.h"
 
@@ -15,9 +15,8 @@ constexpr std::size_t kFaultReasonBytesMax = 1024;
 }  // namespace
 
 void record_node_fault(Applying& a, const AllocView& before, const model::AllocStatus& report) {
-    const auto& tasks = before.group().tasks;
-    const bool ends_item = !tasks.empty() && tasks.front().driver == model::kUserDriver &&
-                           !before.terminal() && model::is_terminal(report.client_status);
+    const bool ends_item = model::runs_as_submitter(before.group()) && !before.terminal() &&
+                           model::is_terminal(report.client_status);
     if (!ends_item || feature_level(a.tables()) < kNodeFaultsLevel) {
         return;
     }

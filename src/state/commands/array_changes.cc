@@ -1,7 +1,7 @@
 #include "state/commands/array_changes.h"
 
 #include "model/runs/steps.h"
-#include "model/runs/submitter.h"
+#include "model/runs/submission.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/item_controls.h"
@@ -92,9 +92,8 @@ void retry_failed_items(Applying& a, const model::Job& job, const Range<AllocRow
     const model::Run unchanged = *run;
     AllocDesiredTransition retries;
     for (const AllocView alloc : allocs) {
-        const auto& tasks = alloc.group().tasks;
-        if (version_of_job(alloc.job()) == version_of_job(job) && !tasks.empty() &&
-            tasks.front().driver == model::kUserDriver && is_retryable(alloc) &&
+        if (version_of_job(alloc.job()) == version_of_job(job) &&
+            model::runs_as_submitter(alloc.group()) && is_retryable(alloc) &&
             alloc.details().next_allocation.is_nil()) {
             retries.items.push_back({alloc.id(), retry_transition(alloc)});
         }
