@@ -29,6 +29,8 @@
 //    12  their items share cores with other jobs, and return to the queue after a node's fault;
 //        failed deployments may recover; submissions have numbers, labels, holds and dependencies
 //        on each other; single items are cancelled and requeued; a team has default limits
+//    13  resuming a running submission changes its limits within its run; submissions may halt
+//        after failures; items that run as their submitter reserve no disk
 
 #include "state/snapshot.h"
 
@@ -38,7 +40,7 @@
 namespace nl::state {
 
 /// The highest level that this binary supports.
-inline constexpr std::uint64_t kFeatureLevel = 12;
+inline constexpr std::uint64_t kFeatureLevel = 13;
 /// Ends every error about a feature that needs a higher level than the cluster's.
 inline constexpr const char* kRaiseLevelAdvice =
     "upgrade all servers, then run `nomad-lite cluster upgrade -finalize`";
@@ -101,6 +103,8 @@ inline constexpr std::uint64_t kNodeFaultsLevel = 12;
 inline constexpr std::uint64_t kRetryLevel = 12;
 /// An item's record has the size of its output.
 inline constexpr std::uint64_t kStdoutBytesLevel = 12;
+/// Resuming a running submission with new limits amends its version.
+inline constexpr std::uint64_t kArrayRepairsLevel = 13;
 
 /// Returns the level that all servers of the cluster support.
 inline std::uint64_t feature_level(const Snapshot& snapshot) {
@@ -272,6 +276,11 @@ inline bool has_node_faults(const Snapshot& snapshot) {
 /// requeued.
 inline bool has_submission_controls(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 12;
+}
+
+/// A running submission may get new limits, may halt after failures, and may reserve no disk.
+inline bool has_array_repairs(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= kArrayRepairsLevel;
 }
 
 }  // namespace nl::state
