@@ -69,6 +69,7 @@ void add_batch_capacity(
     out.shares_cores = shares_cores;
     out.has_item_options = state::has_item_cores(context.state) &&
                            node.attributes.contains(model::kItemCoresAttribute);
+    out.has_item_rows = node.attributes.contains(model::kItemRowsAttribute);
     out.free_cores = shares_cores ? unreserved_cores : std::min(unreserved_cores, idle_cores);
     out.free_memory_mb = capacity.memory.at(place) - held.sum.memory_mb;
     out.free_disk_mb = capacity.disk.at(place) - held.sum.disk_mb;

@@ -34,6 +34,10 @@ struct HereOptions {
     std::string script{};
     /// Empty for a single command.
     std::vector<std::string> inputs{};
+    /// The names of the columns, if the inputs are the rows of a table (model/runs/item_row.h).
+    std::vector<std::string> columns{};
+    /// The readable part of the job's ID, or "" to derive it from the command.
+    std::string name{};
     /// An absolute path.
     std::string directory{};
     /// The complete environment.

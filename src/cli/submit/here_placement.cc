@@ -166,6 +166,12 @@ Result<bool> narrow_nodes(
             context.program()
         );
     }
+    if (!options.columns.empty()) {
+        std::erase_if(nodes, [](const SubmitterNode& node) { return !node.has_item_rows; });
+    }
+    if (nodes.empty()) {
+        return failure("-each-row needs this release on node {} and the servers", first);
+    }
     return !options.excluded_nodes.empty() || !options.node_pool.empty();
 }
 
@@ -231,6 +237,11 @@ Result<HerePlacement> place_here(const Context& context, Api& api, const HereOpt
     if (runs_anywhere && options.needs_new_nodes()) {
         out.constraints.push_back(
             any_of_constraint(std::string("attr.") + model::kItemCoresAttribute, {"true", "false"})
+        );
+    }
+    if (runs_anywhere && !options.columns.empty()) {
+        out.constraints.push_back(
+            any_of_constraint(std::string("attr.") + model::kItemRowsAttribute, {"true"})
         );
     }
     if (given.millicores && std::ranges::none_of(nodes, [](const SubmitterNode& node) {

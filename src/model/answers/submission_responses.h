@@ -39,6 +39,7 @@ struct SubmitterNode {
     std::optional<std::int64_t> free_disk_mb{};
     std::int64_t gpus{};
     Map<std::int64_t> gpu_models{};
+    bool has_item_rows{};
 
     bool runs_members() const { return trusted && !group.empty(); }
 
@@ -63,7 +64,8 @@ struct SubmitterNode {
         (17, free_memory_mb),
         (18, free_disk_mb),
         (19, gpus),
-        (20, gpu_models)
+        (20, gpu_models),
+        (21, has_item_rows)
     )
 };
 

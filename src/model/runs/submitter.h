@@ -18,6 +18,8 @@ inline constexpr const char* kUnenforcedAttribute = "driver.user.unenforced";
 inline constexpr const char* kSharesAttribute = "driver.user.shares";
 /// Set by nodes that apply model::ItemCores, and a memory limit above the reservation.
 inline constexpr const char* kItemCoresAttribute = "driver.user.item_cores";
+/// Set by nodes that replace the columns of a table's row (item_row.h).
+inline constexpr const char* kItemRowsAttribute = "driver.user.item_rows";
 
 /// The smallest fraction of a core that an item can have.
 inline constexpr std::int64_t kItemMillicoresMin = 10;
