@@ -372,6 +372,21 @@ public:
     virtual void kill() = 0;
 };
 
+/// What a running task has used since it started.
+struct TaskCounters {
+    Duration cpu_time{};
+    /// The memory that it has now, without the file cache.
+    std::int64_t memory_bytes{};
+    /// The most that the kernel has counted, and how much of the present count is not in
+    /// `memory_bytes`. Together they reveal a peak between two readings.
+    std::int64_t high_water_bytes{};
+    std::int64_t reclaimable_bytes{};
+    /// How many of its processes were killed for lack of memory.
+    std::int64_t memory_kills{};
+};
+/// May block for a moment, and is valid as long as its driver. Errors: NotFound (the task has ended).
+using CounterReader = std::function<Result<TaskCounters>()>;
+
 class Driver {
 public:
     Driver() = default;
@@ -398,6 +413,11 @@ public:
     /// What a running task uses, at once: from any thread, and may block for a moment.
     /// Errors: NotFound (it does not run).
     virtual Result<model::TaskResourceUsage> usage(const TaskId& id) = 0;
+    /// Returns a cheap way to read a running task's counters repeatedly. It is called like `usage`.
+    /// Errors: NotFound, Unimplemented, Unavailable.
+    virtual Result<CounterReader> counter_reader(const TaskId& /*id*/) {
+        return fail(ErrorCode::Unimplemented, "the driver has no counters");
+    }
     /// The id on the node of a running container's first process; as `usage`. 0 where the driver
     /// cannot tell.
     virtual Result<std::int64_t> container_process(const TaskId& /*id*/) { return 0; }

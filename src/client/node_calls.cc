@@ -7,6 +7,7 @@
 #include "protocol/engine_calls.h"
 #include "protocol/node_session.h"
 #include "protocol/output_calls.h"
+#include "protocol/usage_calls.h"
 #include "protocol/volume_calls.h"
 
 #include <fmt/format.h>
@@ -40,7 +41,8 @@ void Node::answer(std::uint64_t call, Bytes item, Effects& out) {
 
 Result<void> Node::check_call(const protocol::CallRequest& request) {
     if (protocol::is_output_store_call(request.method) || request.method == protocol::kVolumeCall ||
-        request.method == protocol::kAccessLog || request.method == protocol::kEngineCall) {
+        request.method == protocol::kAccessLog || request.method == protocol::kEngineCall ||
+        request.method == protocol::kUsageCall) {
         return {};
     }
     using enum protocol::CallMethod;

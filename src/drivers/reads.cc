@@ -8,6 +8,7 @@
 #include "protocol/node_calls.h"
 #include "protocol/output_calls.h"
 #include "protocol/port_calls.h"
+#include "protocol/usage_calls.h"
 #include "supervisor/log_times.h"
 
 #include <dirent.h>
@@ -333,6 +334,15 @@ Result<void> Reads::run(Call& call) {
     if (r.method == protocol::kListeningPorts && options_.listening) {
         NL_TRY(Bytes ports, options_.listening(r.alloc_id, r.task));
         send(call, std::move(ports));
+        return {};
+    }
+    if (r.method == protocol::kUsageCall && options_.recorded_usage) {
+        NL_TRY(const Bytes reply, options_.recorded_usage(r.path));
+        // An item must fit into the call's credit.
+        constexpr std::size_t kUsageItemBytes = protocol::kInitialCallCredit / 4;
+        for (std::size_t at = 0; at < reply.size(); at += kUsageItemBytes) {
+            send(call, reply.substr(at, kUsageItemBytes));
+        }
         return {};
     }
     switch (r.method) {

@@ -65,6 +65,8 @@ public:
         std::function<std::vector<protocol::KeptLogs>(const protocol::CallRequest&)> find_kept{};
         /// Answers protocol::kListeningPorts. Any thread, and blocks.
         std::function<Result<Bytes>(const Uuid& alloc, const std::string& task)> listening{};
+        /// Answers protocol::kUsageCall. Any thread, and blocks.
+        std::function<Result<Bytes>(BytesView query)> recorded_usage{};
     };
 
     explicit Reads(Options options);

@@ -81,7 +81,8 @@ private:
     NodeDrivers drivers_{setup_, loop_, names_};
     TaskPrograms programs_{loop_, tasks_, drivers_};
     TaskUsage usage_{tasks_, drivers_};
-    SessionCalls calls_{{&setup_, &loop_, &session_, &tasks_, &storage_, &usage_, &programs_, &drivers_}};
+    UsageRecorder history_{setup_, loop_, drivers_};
+    SessionCalls calls_{{&setup_, &loop_, &session_, &tasks_, &storage_, &usage_, &programs_, &drivers_, &history_}};
     mutable NodeMetrics metrics_{{&setup_, &loop_, &tasks_, &session_, &drivers_, &names_}};
     /// Null unless client { publish } says where.
     std::unique_ptr<Publisher> publisher_;
@@ -189,10 +190,12 @@ Result<void> ClientHostImpl::start() {
          .metrics = &metrics_}
     );
     storage_.start();
+    history_.start();
     loop_.start(
         {.on_event =
              [this, effects](const client::Event& event) {
                  network_.observe(event);
+                 history_.observe(event);
                  effects.note(event);
              },
          .on_effects = [effects](client::Effects all) { effects.carry_out(std::move(all)); }}
@@ -250,6 +253,7 @@ void ClientHostImpl::stop() {
     usage_.stop();
     storage_.stop_logs();
     loop_.stop();
+    history_.stop();
     network_.stop();
 
     // What the node has given work, and uses drivers or files for it.

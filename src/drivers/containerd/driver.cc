@@ -10,6 +10,7 @@
 #include "drivers/oci/new_volumes.h"
 #include "drivers/oci/oci_files.h"
 #include "drivers/oci/shim.h"
+#include "drivers/usage/counters.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
@@ -579,6 +580,13 @@ void ContainerdTasks::destroy(const client::TaskId& id, Ticket ticket) {
 
 void ContainerdTasks::stats(const client::TaskId& id, Ticket ticket) {
     workers_.post([this, id, ticket] { sink_({ticket, id, client::StatsAnswer{usage(id)}}); });
+}
+
+client::CounterReader ContainerdTasks::counter_reader(const client::TaskId& id) const {
+    const bool is_v2 = cgroups_.mode == CgroupMode::V2;
+    return [directories = counter_directories(oci_cgroups_path(cgroups_, id), is_v2)] {
+        return read_cgroup_counters(directories);
+    };
 }
 
 Result<model::TaskResourceUsage> ContainerdTasks::usage(const client::TaskId& id) {

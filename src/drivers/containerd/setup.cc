@@ -30,6 +30,9 @@ public:
     Result<model::TaskResourceUsage> usage(const client::TaskId& id) override {
         return tasks_->usage(id);
     }
+    Result<client::CounterReader> counter_reader(const client::TaskId& id) override {
+        return tasks_->counter_reader(id);
+    }
     Result<std::unique_ptr<client::ExecProcess>> exec(
         const client::TaskId& id, const client::ExecSpec& spec, client::ExecHandlers handlers
     ) override {

@@ -146,6 +146,10 @@ Result<std::int64_t> PodmanSockets::container_process(const client::TaskId& id) 
     return owner(id).container_process(id);
 }
 
+Result<client::CounterReader> PodmanSockets::counter_reader(const client::TaskId& id) {
+    return owner(id).counter_reader(id);
+}
+
 Result<model::TaskResourceUsage> PodmanSockets::usage(const client::TaskId& id) {
     return owner(id).usage(id);
 }

@@ -5,7 +5,9 @@
 #include "drivers/engine/driver_task.h"
 #include "drivers/engine/exec.h"
 #include "drivers/oci/oci_files.h"
+#include "drivers/usage/counters.h"
 #include "io/clock.h"
+#include "io/files.h"
 #include "io/log.h"
 
 #include <algorithm>
@@ -245,6 +247,33 @@ Result<std::int64_t> EngineDriver::container_process(const client::TaskId& id) {
         engine_.call("GET", "/containers/" + container + "/json", {}, seconds(10), &stop_)
     );
     return int_at(found, {"State", "Pid"});
+}
+
+Result<client::CounterReader> EngineDriver::counter_reader(const client::TaskId& id) {
+    NL_TRY(const std::string container, container_of(id));
+    NL_TRY(const std::int64_t process, container_process(id));
+    // A request to the engine costs a hundred times more than reading the cgroup.
+    const auto directories = container_directories(
+        io::read_file(fmt::format("/proc/{}/cgroup", process)).value_or(""),
+        container,
+        io::exists("/sys/fs/cgroup/cgroup.controllers")
+    );
+    if (directories && read_cgroup_counters(*directories)) {
+        return client::CounterReader([found = *directories] { return read_cgroup_counters(found); });
+    }
+    return client::CounterReader([this, container]() -> Result<client::TaskCounters> {
+        const std::string path =
+            fmt::format("/containers/{}/stats?stream=false&one-shot=true", container);
+        NL_TRY(const Value stats, engine_.call("GET", path, {}, seconds(10), &stop_));
+        const auto memory = [&stats](const char* name) {
+            return int_at(stats, {"memory_stats", "stats", name});
+        };
+        const std::int64_t cache = std::max(memory("cache"), memory("file")) - memory("shmem");
+        return client::TaskCounters{
+            .cpu_time = {int_at(stats, {"cpu_stats", "cpu_usage", "total_usage"})},
+            .memory_bytes = std::max<std::int64_t>(int_at(stats, {"memory_stats", "usage"}) - cache, 0)
+        };
+    });
 }
 
 Result<model::TaskResourceUsage> EngineDriver::usage(const client::TaskId& id) {

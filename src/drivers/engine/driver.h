@@ -51,6 +51,7 @@ public:
     void stats(const client::TaskId& id, Ticket ticket) override;
     void destroy(const client::TaskId& id, Ticket ticket) override;
     Result<model::TaskResourceUsage> usage(const client::TaskId& id) override;
+    Result<client::CounterReader> counter_reader(const client::TaskId& id) override;
     Result<std::int64_t> container_process(const client::TaskId& id) override;
     Result<std::unique_ptr<client::ExecProcess>> exec(
         const client::TaskId& id, const client::ExecSpec& spec, client::ExecHandlers handlers

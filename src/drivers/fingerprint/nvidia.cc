@@ -2,6 +2,7 @@
 // For a partitioned (MIG) GPU, each instance is a device and the GPU itself is not.
 
 #include "drivers/config.h"
+#include "drivers/fingerprint/gpu_load.h"
 #include "drivers/fingerprint/nvml_library.h"
 #include "drivers/fingerprint/slow.h"
 #include "io/files.h"
@@ -13,6 +14,7 @@
 #include <algorithm>
 #include <charconv>
 #include <map>
+#include <memory>
 #include <sstream>
 #include <utility>
 
@@ -23,6 +25,9 @@ namespace {
 enum class NvmlDevice : std::uint64_t {};
 struct NvmlMemory {
     unsigned long long total, free, used;
+};
+struct NvmlUtilization {
+    unsigned gpu, memory;
 };
 struct NvmlPci {
     char bus_id_legacy[16];
@@ -231,6 +236,30 @@ Result<std::vector<model::NodeDeviceResource>> find_nvidia_devices(const ValueMa
         out.push_back(std::move(group));
     }
     return out;
+}
+
+GpuReader open_nvidia_reader() {
+    return [nvml = std::make_shared<Nvml>()](const std::string& id) {
+        protocol::CardStatus out{
+            .id = id,
+            .load_percent = model::kUnmeasured,
+            .memory_bytes = model::kUnmeasured,
+            .memory_total_bytes = model::kUnmeasured
+        };
+        NvmlDevice device{};
+        if (!nvml->ready() ||
+            !nvml->call("nvmlDeviceGetHandleByUUID", std::string_view(id), &device)) {
+            return out;
+        }
+        if (NvmlUtilization load{}; nvml->call("nvmlDeviceGetUtilizationRates", device, &load)) {
+            out.load_percent = std::min(load.gpu, 100U);
+        }
+        if (NvmlMemory memory{}; nvml->call("nvmlDeviceGetMemoryInfo", device, &memory)) {
+            out.memory_bytes = static_cast<std::int64_t>(memory.used);
+            out.memory_total_bytes = static_cast<std::int64_t>(memory.total);
+        }
+        return out;
+    };
 }
 
 std::vector<std::string> nvidia_device_nodes(const std::string& cards) {

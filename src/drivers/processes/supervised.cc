@@ -2,6 +2,7 @@
 
 #include "drivers/processes/command.h"
 #include "drivers/processes/supervised_exec.h"
+#include "drivers/usage/counters.h"
 #include "io/process_handle.h"
 
 #include <sys/stat.h>
@@ -454,6 +455,32 @@ Result<model::TaskResourceUsage> Supervised::usage(const client::TaskId& id) {
     }
     const std::string processes = procs_file(cgroups_of_instance(cgroups_, id), id);
     return sampler_.sample(id.str(), pid, processes, options_.core_mhz);
+}
+
+Result<client::CounterReader> Supervised::counter_reader(const client::TaskId& id) {
+    const int pid = pid_of(id);
+    if (pid == 0) {
+        return fail(ErrorCode::NotFound, "task \"{}\" is not running", id.task);
+    }
+    const CgroupRoot root = cgroups_of_instance(cgroups_, id);
+    return client::CounterReader(
+        [this,
+         pid,
+         procs = procs_file(root, id),
+         directories = counter_directories(oci_cgroups_path(root, id), root.mode == CgroupMode::V2)](
+        ) -> Result<client::TaskCounters> {
+            // With cgroups v1 a task may lack either controller, and without root it has none.
+            const auto cpu_time = read_cgroup_cpu(directories);
+            const auto memory = read_cgroup_memory(directories);
+            client::TaskCounters processes;
+            if (!cpu_time || !memory) {
+                NL_TRY(processes, sampler_.counters(pid, procs));
+            }
+            client::TaskCounters out = memory.value_or(processes);
+            out.cpu_time = cpu_time.value_or(processes.cpu_time);
+            return out;
+        }
+    );
 }
 
 void Supervised::destroy_all_but(std::set<std::string> known) {

@@ -79,6 +79,7 @@ public:
     /// Of its first process; "" if it does not run.
     std::string working_directory(const client::TaskId& id);
     Result<model::TaskResourceUsage> usage(const client::TaskId& id);
+    Result<client::CounterReader> counter_reader(const client::TaskId& id);
     /// Ends what runs here although nobody knows it (the local state lost its record). `known` are
     /// TaskId::str() of live instances.
     void destroy_all_but(std::set<std::string> known);

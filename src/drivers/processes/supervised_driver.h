@@ -21,6 +21,9 @@ public:
     Result<model::TaskResourceUsage> usage(const client::TaskId& id) override {
         return tasks_.usage(id);
     }
+    Result<client::CounterReader> counter_reader(const client::TaskId& id) override {
+        return tasks_.counter_reader(id);
+    }
     void destroy(const client::TaskId& id, Ticket ticket) override { tasks_.destroy(id, ticket); }
 
 protected:

@@ -31,6 +31,7 @@ struct ProcessUse {
     std::int64_t system_ticks{};
     std::int64_t start_ticks{};
     std::int64_t rss_pages{};
+    std::int64_t children_ticks{};
 };
 
 /// As much of a file of /proc as there is room for; "" if the process is gone. Without a stream,
@@ -58,6 +59,7 @@ bool read_stat(int pid, ProcessUse& use) {
         std::from_chars(text.data(), text.data() + text.size(), n);
         use.user_ticks = field == 14 ? n : use.user_ticks;
         use.system_ticks = field == 15 ? n : use.system_ticks;
+        use.children_ticks += field == 16 || field == 17 ? n : 0;
         use.start_ticks = field == 22 ? n : use.start_ticks;
         use.rss_pages = field == 24 ? n : use.rss_pages;
         text.remove_prefix(std::min(text.find(' '), text.size()));
@@ -72,16 +74,15 @@ bool is_swap_used() {
     return ::sysinfo(&info) != 0 || info.freeswap < info.totalswap;
 }
 
-/// What of a process is swapped out, in bytes.
-std::int64_t swapped(int pid) {
+/// Returns the size in the line of /proc/PID/status that `key` begins, in bytes.
+std::int64_t status_bytes(int pid, std::string_view key) {
     std::array<char, 8192> room{};
     const std::string_view text = read_start(fmt::format("/proc/{}/status", pid).c_str(), room);
-    constexpr std::string_view kLine = "\nVmSwap:";
-    const std::size_t at = text.find(kLine);
+    const std::size_t at = text.find(key);
     if (at == std::string_view::npos) {
         return 0;
     }
-    std::string_view rest = text.substr(at + kLine.size());
+    std::string_view rest = text.substr(at + key.size());
     rest.remove_prefix(std::min(rest.find_first_not_of(" \t"), rest.size()));
     std::int64_t kilobytes = 0;
     std::from_chars(rest.data(), rest.data() + rest.size(), kilobytes);
@@ -176,7 +177,7 @@ Result<model::TaskResourceUsage> UsageSampler::sample(
         sum.user_ticks += use.user_ticks;
         sum.system_ticks += use.system_ticks;
         rss += use.rss_pages * page;
-        const std::int64_t swapped_out = may_be_swapped ? swapped(one) : 0;
+        const std::int64_t swapped_out = may_be_swapped ? status_bytes(one, "\nVmSwap:") : 0;
         swap += swapped_out;
         first_start =
             first_start < 0 || use.start_ticks < first_start ? use.start_ticks : first_start;
@@ -221,6 +222,28 @@ Result<model::TaskResourceUsage> UsageSampler::sample(
         core_mhz
     );
     out.timestamp = clock_ns(CLOCK_REALTIME);
+    return out;
+}
+
+Result<client::TaskCounters> UsageSampler::counters(int pid, const std::string& procs) {
+    const Duration tick = seconds(1) / ::sysconf(_SC_CLK_TCK);
+    const std::int64_t page = ::sysconf(_SC_PAGESIZE);
+    client::TaskCounters out;
+    bool is_running = false;
+    for (const int one : processes(pid, procs)) {
+        ProcessUse use;
+        if (!read_stat(one, use)) {
+            continue;
+        }
+        is_running = true;
+        out.cpu_time =
+            out.cpu_time + tick * (use.user_ticks + use.system_ticks + use.children_ticks);
+        out.memory_bytes += use.rss_pages * page;
+        out.high_water_bytes = std::max(out.high_water_bytes, status_bytes(one, "\nVmHWM:"));
+    }
+    if (!is_running) {
+        return fail(ErrorCode::NotFound, "process {} has exited", pid);
+    }
     return out;
 }
 

@@ -4,6 +4,7 @@
 // driver that started the tasks; any thread, under its own lock.
 
 #include "base/error.h"
+#include "client/driver.h"
 #include "model/answers/client_stats.h"
 
 #include <cstdint>
@@ -22,6 +23,9 @@ public:
         const std::string& id, int pid, const std::string& procs, double core_mhz
     );
     void forget(const std::string& id);
+    /// Sums the counters of the same processes, including the CPU time of the children that they
+    /// have waited for. Pages that they share count once for each. Errors: NotFound.
+    Result<client::TaskCounters> counters(int pid, const std::string& procs);
 
 private:
     struct Before {

@@ -61,7 +61,8 @@ void SessionCalls::open() {
                              ) { return needs_.storage->logs().deleted().contains(alloc); },
         .find_kept = [this](const protocol::CallRequest& asked
                      ) { return needs_.storage->logs().find(asked); },
-        .listening = std::bind_front(&TaskUsage::listening, needs_.usage)
+        .listening = std::bind_front(&TaskUsage::listening, needs_.usage),
+        .recorded_usage = std::bind_front(&UsageRecorder::query, needs_.history)
     });
 }
 

@@ -13,6 +13,7 @@
 #include "agent/node/parts/task_programs.h"
 #include "agent/node/parts/task_table.h"
 #include "agent/node/parts/task_usage.h"
+#include "agent/node/parts/usage_recorder.h"
 #include "drivers/reads.h"
 
 #include <cstdint>
@@ -32,6 +33,7 @@ public:
         const TaskUsage* usage;
         const TaskPrograms* programs;
         const NodeDrivers* drivers;
+        UsageRecorder* history;
     };
 
     explicit SessionCalls(const Needs& needs) : needs_(needs) {}
