@@ -101,7 +101,7 @@ constexpr DescribedBody kDescribedBodies[] = {
     {"/v1/node/{id}/drain",
      "{DrainSpec:{Deadline:integer IgnoreSystemJobs:boolean} MarkEligible:boolean "
      "Meta:strings}"},
-    {"/v1/node/{id}/eligibility", "{NodeID:string Eligibility:string}"},
+    {"/v1/node/{id}/eligibility", "{NodeID:string Eligibility:string Reason:string}"},
     {"/v1/node/{id}/evaluate", kNoBody},
     {"/v1/node/{id}/purge", kNoBody},
     {"/v1/node/{node}/outputs", "bytes"},

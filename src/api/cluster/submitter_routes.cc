@@ -5,107 +5,31 @@
 #include "api/handling/body.h"
 #include "api/handling/writing.h"
 #include "api/jobs/submitter_jobs.h"
+#include "api/jobs/submitter_nodes.h"
 #include "api/regions/global_objects.h"
 #include "api/request_bodies.h"
 #include "api/status.h"
 #include "model/answers/submission_responses.h"
-#include "model/runs/steps.h"
 #include "model/runs/submitter.h"
 #include "sched/feasible/quota_use.h"
-#include "sched/place/submitter_items.h"
 #include "state/commands/settings.h"
 #include "state/commands/team_limits.h"
 #include "state/features.h"
-#include "state/queries/kept_rooms.h"
 #include "state/queries/quotas.h"
 #include "state/queries/trusted_nodes.h"
-#include "state/uses.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
 
 namespace nl::api {
 namespace {
 
-/// Returns what services hold on the node, or keep there after a failure.
-state::HeldResources held_by_services(const model::Node& node, const Context& context) {
-    state::HeldResources held;
-    for (const state::AllocView alloc : context.state.allocs_of_node(node.id)) {
-        if (alloc.holds_resources() && !model::runs_to_completion(alloc.job(), alloc.group())) {
-            held.add(state::held_by(alloc), 1);
-        }
-    }
-    for (const state::KeptRoom& room : state::kept_rooms(context.state, node.id, context.wall)) {
-        state::HeldResources kept = state::held_by(room.alloc);
-        kept.sum = room.takes;
-        held.add(kept, 1);
-    }
-    return held;
-}
-
-/// Adds the node's cores, and the resources that its services leave to batch work.
-void add_batch_capacity(
-    const model::Node& node, const Context& context, model::SubmitterNode& out
-) {
-    if (!node.node_resources || !node.node_resources->cpu || !node.node_resources->memory) {
-        return;
-    }
-    const auto& cpu = *node.node_resources->cpu;
-    const state::Slot slot = context.state.node_slot(node.id);
-    const state::NodeChunk& capacity = context.state.columns().chunk_of(slot);
-    const std::uint32_t place = state::Columns::place_of(slot);
-    const state::HeldResources held = held_by_services(node, context);
-    const std::int64_t mhz = capacity.cpu.at(place) - held.sum.cpu;
-    const std::int64_t idle_cores =
-        cpu.cpu_shares > 0 ? mhz * cpu.total_cpu_cores / cpu.cpu_shares : 0;
-    const std::int64_t unreserved_cores = std::ssize(cpu.reservable_cpu_cores) - held.cores;
-    const bool shares_cores = sched::gives_item_cores(context.state, node);
-    for (const model::NodeDeviceResource& device : node.node_resources->devices) {
-        if (device.type == "gpu") {
-            out.gpus += std::ssize(device.instances);
-            out.gpu_models[device.vendor + "/gpu/" + device.name] = std::ssize(device.instances);
-        }
-    }
-    out.cores = cpu.total_cpu_cores;
-    out.shares_cores = shares_cores;
-    out.has_item_options = state::has_item_cores(context.state) &&
-                           node.attributes.contains(model::kItemCoresAttribute);
-    out.has_item_rows = node.attributes.contains(model::kItemRowsAttribute);
-    out.free_cores = shares_cores ? unreserved_cores : std::min(unreserved_cores, idle_cores);
-    out.free_memory_mb = capacity.memory.at(place) - held.sum.memory_mb;
-    out.free_disk_mb = capacity.disk.at(place) - held.sum.disk_mb;
-}
-
-std::vector<model::SubmitterNode> submitter_nodes(const Context& context) {
-    const auto& member = caller_of(context).member;
-    std::vector<model::SubmitterNode> nodes;
-    for (const model::Node& node : context.state.nodes()) {
-        const auto attribute = [&](const char* name) {
-            const auto found = node.attributes.find(name);
-            return found == node.attributes.end() ? "" : found->second;
-        };
-        nodes.push_back({
-            .id = node.id.str(),
-            .name = node.name,
-            .hostname = attribute("unique.hostname"),
-            .node_pool = node.node_pool,
-            .ready = node.status == model::NodeStatus::Ready,
-            .ineligible = node.scheduling_eligibility != model::NodeEligibility::Eligible,
-            .local = node.id == (member ? member->node : context.agent->node_id),
-            .trusted = state::is_trusted_node(context.state, node.id),
-            .group = attribute(model::kTeamGroupAttribute),
-            .agent_uid = attribute(model::kAgentUidAttribute),
-            .unenforced = attribute(model::kUnenforcedAttribute),
-            .shares = attribute(model::kSharesAttribute),
-        });
-        add_batch_capacity(node, context, nodes.back());
-    }
-    return nodes;
-}
-
 Outcome describe_submitter(const Request&, const PathValues&, const Context& context) {
     NL_TRY_VOID(check_may_submit_here(context));
+    const auto& settings = context.state.cluster_meta().team_settings;
     return json_response(wire::to_json(model::SubmitterInfo{
-        .namespace_ = caller_of(context).acl->own_namespace(), .nodes = submitter_nodes(context)
+        .namespace_ = caller_of(context).acl->own_namespace(),
+        .nodes = submitter_nodes(context),
+        .settings = settings ? *settings : model::TeamSettings{}
     }));
 }
 

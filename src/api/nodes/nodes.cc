@@ -355,7 +355,15 @@ Outcome eligibility(const Request& request, const PathValues& path, const Contex
     commands::NodeEligibilityUpdate command;
     command.node_id = node->id;
     command.eligibility = *parsed;
-    if (node->scheduling_eligibility == *parsed) {
+    constexpr std::size_t kReasonBytesMax = 1024;
+    const std::string reason = eligible ? "" : text_member(body, "Reason");
+    const auto is_control = [](unsigned char c) { return c < ' '; };
+    if (reason.size() > kReasonBytesMax || std::ranges::any_of(reason, is_control)) {
+        return text_response(
+            400, fmt::format("Reason must be one line of at most {} bytes", kReasonBytesMax)
+        );
+    }
+    if (node->scheduling_eligibility == *parsed && reason.empty()) {
         return write_response(wire::to_json(model::NodeEligibilityUpdateResponse{}), Index(0));
     }
     command.event = node_event(
@@ -364,6 +372,10 @@ Outcome eligibility(const Request& request, const PathValues& path, const Contex
         "Cluster",
         context
     );
+    if (!reason.empty()) {
+        const auto& token = caller_of(context).token;
+        command.event->details = {{"reason", reason}, {"user", token ? token->name : ""}};
+    }
     if (eligible) {
         model::Node after = *node;
         after.scheduling_eligibility = *parsed;

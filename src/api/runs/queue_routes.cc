@@ -4,6 +4,7 @@
 #include "api/handling/params.h"
 #include "api/handling/reading.h"
 #include "api/handling/writing.h"
+#include "api/jobs/submitter_nodes.h"
 #include "api/request_bodies.h"
 #include "api/routes.h"
 #include "api/runs/held_time.h"
@@ -105,9 +106,11 @@ Outcome list_queued_jobs(
          .limit = options.per_page == 0 ? kQueueJobsDefault : options.per_page},
         [](const server::QueueReport& report, const Context& now) {
             server::QueueAnswers answers;
+            PinnedJobs pinned(now);
             std::string json = "[";
             for (server::QueuedJob queued : report.jobs) {
                 queued.standing = standing_of(queued, answers, now);
+                pinned.explain(queued);
                 json += json.size() > 1 ? "," : "";
                 wire::append_json(json, queued);
                 // The queue itself knows nothing of numbers.

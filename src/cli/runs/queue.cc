@@ -82,6 +82,14 @@ Result<int> run_queue_jobs(Context& context, Api& api) {
         );
     }
     context.ui().line(table(rows));
+    // A member's jobs usually share their cause, so each is explained once.
+    std::vector<std::string> causes;
+    for (const model::QueuedJob& job : waiting) {
+        if (!job.hint.empty() && std::ranges::count(causes, job.pinned_by) == 0) {
+            causes.push_back(job.pinned_by);
+            context.line("\n{}: {}", job.job_id, job.hint);
+        }
+    }
     if (std::ssize(waiting) == limit) {
         context.ui().warn(fmt::format(
             "Only the first {} are shown. Use -limit for more, or `{} queue tenants` for totals.",

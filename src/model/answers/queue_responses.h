@@ -45,6 +45,10 @@ struct QueuedJob {
     /// The cores, in thousandths, and the GPUs that one allocation requests in addition to `cpu`.
     std::int64_t millicores{};
     std::int64_t gpus{};
+    /// Set if the job stays on its submitter's machine while another has room for it: the value of
+    /// its kPinnedLabel (model/runs/team_settings.h), and a sentence with the cause and the remedy.
+    std::string pinned_by{};
+    std::string hint{};
 
     NL_FIELDS(
         QueuedJob,
@@ -68,7 +72,9 @@ struct QueuedJob {
         (18, standing),
         (19, counted_among),
         (20, millicores),
-        (21, gpus)
+        (21, gpus),
+        (30, pinned_by),
+        (31, hint)
     )
 };
 

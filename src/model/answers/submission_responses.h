@@ -4,6 +4,8 @@
 #include "base/codec.h"
 #include "base/value.h"
 #include "model/answers/item_responses.h"
+#include "model/job/resources.h"
+#include "model/runs/team_settings.h"
 
 #include <cstdint>
 #include <optional>
@@ -40,8 +42,31 @@ struct SubmitterNode {
     std::int64_t gpus{};
     Map<std::int64_t> gpu_models{};
     bool has_item_rows{};
+    /// The node and the cluster support the options of kProofsAttribute.
+    bool has_proofs{};
+    /// What batch work holds. These four are missing from older servers.
+    std::optional<std::int64_t> used_millicores{};
+    std::int64_t used_memory_mb{};
+    /// By model: the GPUs that services or batch work hold, and those that no service holds and
+    /// that one job of the caller may have under its quota.
+    Map<std::int64_t> used_gpus{};
+    Map<std::int64_t> exclusive_gpus{};
+    /// Why, by whom and when the node was made ineligible, if its events still tell.
+    std::string ineligible_reason{};
+    std::string ineligible_by{};
+    std::int64_t ineligible_time{};
 
     bool runs_members() const { return trusted && !group.empty(); }
+    /// Returns true if the node takes items, and has this much free now.
+    bool has_room_for(std::int64_t millicores, std::int64_t memory_mb, std::int64_t cards) const {
+        std::int64_t free_cards = gpus;
+        for (const auto& entry : used_gpus) {
+            free_cards -= entry.second;
+        }
+        return ready && !ineligible && cards <= free_cards &&
+               millicores + used_millicores.value_or(0) <= free_cores * kMillicoresPerCore &&
+               memory_mb + used_memory_mb <= free_memory_mb;
+    }
 
     NL_FIELDS(
         SubmitterNode,
@@ -65,7 +90,15 @@ struct SubmitterNode {
         (18, free_disk_mb),
         (19, gpus),
         (20, gpu_models),
-        (21, has_item_rows)
+        (21, has_item_rows),
+        (30, has_proofs),
+        (31, used_millicores),
+        (32, used_memory_mb),
+        (33, used_gpus),
+        (34, exclusive_gpus),
+        (35, ineligible_reason),
+        (36, ineligible_by),
+        (37, ineligible_time)
     )
 };
 
@@ -73,8 +106,9 @@ struct SubmitterInfo {
     /// The caller's own namespace, or "" without a team.
     std::string namespace_{};
     std::vector<SubmitterNode> nodes{};
+    TeamSettings settings{};
 
-    NL_FIELDS(SubmitterInfo, (1, namespace_), (2, nodes))
+    NL_FIELDS(SubmitterInfo, (1, namespace_), (2, nodes), (3, settings))
 };
 
 /// Times are nanoseconds since the epoch. The resources are those of each item.

@@ -20,6 +20,8 @@ inline constexpr const char* kSharesAttribute = "driver.user.shares";
 inline constexpr const char* kItemCoresAttribute = "driver.user.item_cores";
 /// Set by nodes that replace the columns of a table's row (item_row.h).
 inline constexpr const char* kItemRowsAttribute = "driver.user.item_rows";
+/// Set by nodes that know the driver's options `proof`, `runs_once` and `outlasts_session`.
+inline constexpr const char* kProofsAttribute = "driver.user.proofs";
 
 /// The smallest fraction of a core that an item can have.
 inline constexpr std::int64_t kItemMillicoresMin = 10;
