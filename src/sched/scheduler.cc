@@ -8,6 +8,7 @@
 #include "sched/place/submitter_items.h"
 #include "sched/placements.h"
 #include "sched/rebalance.h"
+#include "sched/reconcile/failure_limit.h"
 #include "sched/reconcile/gang.h"
 #include "sched/reconcile/reconcile.h"
 #include "sched/system.h"
@@ -202,7 +203,8 @@ CountPass run_count_pass(
                          ) { return state::reused_items(in.snapshot.tables(), *job, group, step); },
          .settled_items = settled,
          .max_parallel = is_array ? default_item_limit(in.snapshot, *job, allocs) : 0,
-         .capacity = is_array ? item_capacity(in.snapshot, job->task_groups[0]) : 0}
+         .capacity = is_array ? item_capacity(in.snapshot, job->task_groups[0]) : 0,
+         .is_halted = is_array && has_reached_failure_limit(in.snapshot, *job)}
     );
     if (const auto older = older_versions_placed(changes, job.get()); !older.empty()) {
         placer.emplace(in, *job, rng, older);

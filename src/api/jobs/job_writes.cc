@@ -234,6 +234,9 @@ Outcome register_with_volumes(
         NL_TRY(command.environment, seal_environment(job, body.environment, context));
     }
     const auto old = context.state.job(job.namespace_, job.id);
+    if (old == nullptr) {
+        drop_default_disk(job, context);
+    }
     NL_TRY_VOID(check_registration(job, old.get(), context));
     NL_TRY_VOID(check_backlog(job, context));
     command.enforce_index = body.enforce_index;

@@ -23,6 +23,9 @@ namespace {
 /// The default of ten files of 10 MB. Logs are on the node's disk, outside a member's disk quota.
 constexpr std::int64_t kSubmitterLogLimit = 10;
 
+/// What a group gets without an `ephemeral_disk` block.
+constexpr std::int64_t kDefaultDiskMb = 300;
+
 constexpr std::size_t kLabelsMax = 32;
 constexpr std::size_t kLabelBytesMax = 64U << 10;
 /// The leader examines all of them whenever one changes.
@@ -242,6 +245,16 @@ Result<void> prepare_hold(model::Job& job, const Context& context) {
     return {};
 }
 
+void drop_default_disk(model::Job& job, const Context& context) {
+    if (!model::submission_of(job).runs_as_submitter || !state::has_array_repairs(context.state)) {
+        return;
+    }
+    auto& disk = job.task_groups.front().ephemeral_disk;
+    if (disk && disk->size_mb == kDefaultDiskMb) {
+        disk->size_mb = 0;
+    }
+}
+
 Result<void> check_submitter_level(const Context& context) {
     if (!state::has_submitter_jobs(context.state)) {
         return fail(
@@ -266,6 +279,13 @@ Result<void> check_may_submit_here(const Context& context) {
 }
 
 Result<void> check_submitter_job(const model::Job& job, const Context& context) {
+    if (model::submission_of(job).max_failures > 0 && !state::has_array_repairs(context.state)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "a job cannot have -max-failures yet: {}",
+            state::kRaiseLevelAdvice
+        );
+    }
     const bool is_owned = model::is_member_namespace(job.namespace_);
     if (!is_owned && !has_user_task(job)) {
         return check_new_predecessors(job, context);
@@ -301,6 +321,9 @@ Result<void> check_submitter_job(const model::Job& job, const Context& context) 
     }
     NL_TRY_VOID(check_new_predecessors(job, context));
     model::Job rest = job;
+    if (model::submission_of(job).max_failures > 0) {
+        rest.meta.erase(model::kMaxFailuresMeta);
+    }
     NL_TRY_VOID(take_labels(rest.meta, context));
     return check_submitter_fields("Job", wire::to_value(rest));
 }

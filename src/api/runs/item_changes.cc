@@ -13,6 +13,7 @@
 #include "wire/json.h"
 
 #include <map>
+#include <optional>
 #include <set>
 
 namespace nl::api {
@@ -122,9 +123,37 @@ Answering report_item_changes(
     };
 }
 
-}  // namespace
+/// A resumed job whose changes need a new version has two runs until the items of the first have
+/// ended. Returns the command that cancels the chosen items in an earlier run, if they run there.
+std::optional<commands::RunControl> cancellation_in_earlier_run(
+    const ChosenItems& chosen, const Context& context
+) {
+    const model::Job& job = *chosen.job;
+    std::set<std::string> inputs;
+    for (const server::JobItem& item : chosen.items) {
+        inputs.insert(item.input);
+    }
+    std::optional<commands::RunControl> out;
+    for (const state::AllocView alloc : context.state.allocs_of_job(job.namespace_, job.id)) {
+        const bool is_earlier =
+            alloc.job().create_index == job.create_index && alloc.job().version < job.version;
+        const model::Run* run =
+            is_earlier && !alloc.terminal() ? context.state.run_of_version(alloc.job()) : nullptr;
+        if (run == nullptr || (out && out->run != run->id) ||
+            !inputs.contains(state::input_text(alloc.group().each.as_list(), alloc.name_index()))) {
+            continue;
+        }
+        if (!out) {
+            out = commands::RunControl{.run = run->id};
+        }
+        out->cancelled_items.push_back(alloc.name_index());
+    }
+    return out;
+}
 
-Outcome cancel_job_items(const Request& request, const PathValues& path, const Context& context) {
+Outcome cancel_in_newest_run(
+    const Request& request, const PathValues& path, const Context& context
+) {
     NL_TRY(ChosenItems chosen, choose_items(request, path[0], true, context));
     const model::Run* run = context.state.run_of_version(*chosen.job);
     if (run == nullptr) {
@@ -145,6 +174,25 @@ Outcome cancel_job_items(const Request& request, const PathValues& path, const C
         );
     };
     return propose(command, context, report_item_changes(std::move(chosen.items), is_cancelled));
+}
+
+}  // namespace
+
+Outcome cancel_job_items(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(const ChosenItems chosen, choose_items(request, path[0], true, context));
+    const auto earlier =
+        chosen.job->version > 0 ? cancellation_in_earlier_run(chosen, context) : std::nullopt;
+    if (!earlier) {
+        return cancel_in_newest_run(request, path, context);
+    }
+    // Only one run has live items, because each waits for the one before it.
+    return propose(
+        *earlier,
+        context,
+        [request, path](const Context& now, const Applied&) -> Outcome {
+            return cancel_in_newest_run(request, path, now);
+        }
+    );
 }
 
 Outcome requeue_job_items(const Request& request, const PathValues& path, const Context& context) {

@@ -4,6 +4,7 @@
 #include "model/allocation/instance_data.h"
 #include "model/job/restart_modes.h"
 #include "model/runs/steps.h"
+#include "model/runs/submission.h"
 
 #include <algorithm>
 #include <map>
@@ -389,7 +390,7 @@ void check_policies(const TaskGroup& group, const Job& job, Mistakes& out) {
     }
     if (!group.ephemeral_disk) {
         out.add("Task Group {} should have an ephemeral disk object", group.name);
-    } else if (group.ephemeral_disk->size_mb < 10) {
+    } else if (group.ephemeral_disk->size_mb < 10 && !model::reserves_no_disk(group)) {
         out.add("minimum DiskMB value is 10; got {}", group.ephemeral_disk->size_mb);
     }
     if (group.update) {

@@ -96,6 +96,8 @@ struct JobItems {
     bool waits_for_dependency{};
     /// Why a hold or a dependency keeps the job from starting, or has ended it; otherwise "".
     std::string reason{};
+    /// As Submission::max_failures.
+    std::int64_t max_failures{};
 
     /// Returns true if no item will run any more. Those of a stopped job may take a while to exit.
     bool have_ended() const { return status != "pending" && status != "running" && running == 0; }
@@ -118,7 +120,8 @@ struct JobItems {
         (14, number),
         (15, held),
         (16, waits_for_dependency),
-        (17, reason)
+        (17, reason),
+        (18, max_failures)
     )
 };
 

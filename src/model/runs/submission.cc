@@ -44,6 +44,10 @@ bool runs_as_submitter(const TaskGroup& group) {
     return !group.tasks.empty() && is_submitter_task(group.tasks.front());
 }
 
+bool reserves_no_disk(const TaskGroup& group) {
+    return runs_as_submitter(group) && group.ephemeral_disk && group.ephemeral_disk->size_mb == 0;
+}
+
 Submission submission_of(const Job& job) {
     Submission out;
     if (const auto mode = job.meta.find(kSubmittedMeta); mode != job.meta.end()) {
@@ -56,10 +60,15 @@ Submission submission_of(const Job& job) {
     const TaskGroup& group = job.task_groups.front();
     out.is_array = !group.each.is_null();
     out.default_parallel = number_in_job_meta(job, kDefaultParallelMeta);
+    if (out.is_submitted && out.is_array) {
+        out.max_failures =
+            std::max<std::int64_t>(number_in_job_meta(job, kMaxFailuresMeta).value_or(0), 0);
+    }
     out.runs_as_submitter = runs_as_submitter(group);
     if (!out.runs_as_submitter) {
         return out;
     }
+    out.uid = submitter_option(group.tasks.front(), "uid");
     out.directory = submitter_option(group.tasks.front(), "directory");
     out.stdout_file = submitter_option(group.tasks.front(), "stdout_file");
     out.stderr_file = submitter_option(group.tasks.front(), "stderr_file");

@@ -25,7 +25,10 @@ struct Submission {
     bool is_array{};
     /// The `max_parallel` that the command has chosen by default. See kDefaultParallelMeta.
     std::optional<std::int64_t> default_parallel{};
-    /// The working directory, if it runs as its submitter.
+    /// No more items start once so many have failed; 0 for no limit.
+    std::int64_t max_failures{};
+    /// The submitter's UID and the working directory, if it runs as its submitter.
+    std::string uid{};
     std::string directory{};
     /// Templates (item_template.h) for the names of the output files, or "".
     std::string stdout_file{};
@@ -38,6 +41,8 @@ Submission submission_of(const Job& job);
 /// These are for code that has only a part of a job, or that runs for every allocation.
 bool is_submitter_task(const Task& task);
 bool runs_as_submitter(const TaskGroup& group);
+/// Only a group that runs as its submitter may have an ephemeral disk without a size.
+bool reserves_no_disk(const TaskGroup& group);
 
 /// What commands have recorded about a submission without changing the job, which would start a new
 /// run.

@@ -15,6 +15,10 @@ inline constexpr const char* kSubmittedDetached = "detach";
 /// the key would restart the running items, so a note makes that value explicit.
 inline constexpr const char* kDefaultParallelMeta = "nomad_lite_default_parallel";
 
+/// The key in the job's meta that has the number of failed items after which no more start. It is
+/// a limit, and not a part of the work. Requires feature level 13.
+inline constexpr const char* kMaxFailuresMeta = "nomad_lite_max_failures";
+
 /// How the servers' error begins if all of a job's outputs are on nodes that do not respond.
 inline constexpr std::string_view kOutputsUnreachable =
     "the job's outputs are on unreachable nodes";

@@ -208,6 +208,8 @@ struct ReconcileInput {
     std::int64_t max_parallel{};
     /// Of a job with one group: unless it is 0, the empty nodes could hold no more instances.
     std::size_t capacity{};
+    /// Of a job with one group: too many items have failed, so no more start (failure_limit.h).
+    bool is_halted{};
 };
 
 Changes reconcile(const ReconcileInput& input);

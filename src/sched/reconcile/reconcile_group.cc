@@ -59,7 +59,7 @@ void Reconciler::keep_places(GroupPass& pass) {
     const std::int64_t count = from_run ? step_->count : pass.versions.count();
     pass.places.count = static_cast<std::size_t>(std::max<std::int64_t>(count, 0));
     const std::int64_t limit = in_.max_parallel > 0 ? in_.max_parallel : pass.group.max_parallel;
-    pass.parallel = parallel_room(limit, sorted, pass.places.count);
+    pass.parallel = in_.is_halted ? 0 : parallel_room(limit, sorted, pass.places.count);
     if (batch_ && in_.reused_items) {
         for (const model::ReusedItem& item : in_.reused_items(pass.group.name, step_)) {
             static_cast<void>(item.index < pass.places.count && pass.places.claim(item.index));

@@ -1,7 +1,9 @@
 #include "server/evals/stale_placements.h"
 
 #include "model/runs/steps.h"
+#include "sched/reconcile/failure_limit.h"
 #include "sched/reconcile/group_capacity.h"
+#include "state/commands/array_changes.h"
 #include "state/queries/item_controls.h"
 #include "state/queries/replacements.h"
 
@@ -28,6 +30,19 @@ const model::RunStep* only_step(const state::Snapshot& snapshot, const model::Jo
     const bool is_array = job.task_groups.size() == 1 && model::is_workflow(job);
     const model::Run* run = is_array ? snapshot.run_of_version(job) : nullptr;
     return run == nullptr ? nullptr : snapshot.run_step(run->id, job.task_groups[0].name);
+}
+
+/// Returns true if a submitted array has got other limits, or may start no more items.
+bool has_array_changed(const state::Snapshot& snapshot, const model::Job& planned) {
+    const auto stored = snapshot.job_version(planned.namespace_, planned.id, planned.version);
+    if (stored == nullptr || stored->task_groups.size() != 1) {
+        return false;
+    }
+    const bool has_new_limits = stored->job_modify_index != planned.job_modify_index &&
+                                !state::commands::has_same_item_limits(
+                                    stored->task_groups.front(), planned.task_groups.front()
+                                );
+    return has_new_limits || sched::has_reached_failure_limit(snapshot, *stored);
 }
 
 }  // namespace
@@ -63,8 +78,10 @@ std::vector<std::uint32_t> stale_placements(
         return --*room < 0;
     };
     const model::RunStep* array = only_step(snapshot, *plan.job);
+    const bool is_outdated =
+        array != nullptr && !plan.placements.empty() && has_array_changed(snapshot, *plan.job);
     for (const model::Placement& placement : plan.placements) {
-        if (state::is_item_cancelled(array, placement.name_index)) {
+        if (is_outdated || state::is_item_cancelled(array, placement.name_index)) {
             out.push_back(placement.number);
             continue;
         }

@@ -346,6 +346,7 @@ JobItems job_items(
     }
     JobItems out = list.finish(run, is_over);
     out.number = model::submission_number(job);
+    out.max_failures = model::submission_of(job).max_failures;
     add_wait_reason(snapshot, job, run, out);
     return out;
 }

@@ -3,6 +3,7 @@
 #include "model/allocation/task_event_words.h"
 #include "model/runs/steps.h"
 #include "sched/place/items_per_core.h"
+#include "sched/reconcile/failure_limit.h"
 #include "sched/reconcile/item_reruns.h"
 #include "server/evals/parent_gates.h"
 #include "server/nodes/node_evals.h"
@@ -370,7 +371,14 @@ void Steps::note_alloc(Run& run, const Uuid& id, const state::Snapshot& snapshot
         }
     }
     run.dirty_steps.insert(*number);
-    const bool makes_room = alloc->group().max_parallel > 0 && copy.outcome != Outcome::Live;
+    // An item that started before its array was given new limits has the old ones, and no retry
+    // policy may announce the attempt that it gets under the new ones.
+    const bool is_limited =
+        alloc->group().max_parallel > 0 || run.job->task_groups[*number].max_parallel > 0;
+    const bool is_forced = alloc->details().desired_transition.force_reschedule.value_or(false) &&
+                           alloc->job().job_modify_index != run.job->job_modify_index;
+    const bool makes_room = (is_limited && copy.outcome != Outcome::Live) ||
+                            (is_forced && copy.outcome == Outcome::Retry);
     // Once the step has finished, the scheduler stops an allocation that would otherwise restart.
     const bool should_deregister = (copy.outcome == Outcome::Failed && !alloc->client_terminal()) ||
                                    (copy.is_cancelled && !alloc->terminal());
@@ -431,6 +439,9 @@ void Steps::evaluate_step(Run& run, std::uint32_t number, const state::Snapshot&
             failed ? StepState::Failed : StepState::Succeeded,
             false,
             failed ? step.why : std::string());
+    } else if (step.failed > 0 && step.live == 0 &&
+               sched::has_reached_failure_limit(snapshot, *run.job)) {
+        set(run, number, StepState::Failed, false, step.why);
     } else if (run.superseded && step.live == 0) {
         // The scheduler places only the newest version, so the missing copies will never start.
         set(run, number, StepState::Stopped, false, run.walk.why_superseded());

@@ -34,15 +34,22 @@ std::shared_ptr<const model::ItemGroup> shared_item_group(
     };
     ItemByJob::Key last = first;
     last.index = UINT32_MAX;
-    // After an amendment, the first items have another count than the next ones.
+    const HeldResources held = held_by(alloc);
+    const auto has_same_resources = [&](const model::ItemGroup& other) {
+        return feature_level(tables) < kArrayRepairsLevel ||
+               (other.cpu == held.sum.cpu && other.memory_mb == held.sum.memory_mb &&
+                other.millicores == held.all_millicores() &&
+                other.gpus == held_devices(held, "gpu"));
+    };
+    // After an amendment, the first items have another count or other limits than the next ones.
     for (const std::uint32_t from : {alloc.name_index() - std::min(alloc.name_index(), 1U), 0U}) {
         first.index = from;
         const auto earlier = tables.items.range<ItemByJob>(first, last);
-        if (!earlier.empty() && (*earlier.begin()).group->count == count) {
+        if (!earlier.empty() && (*earlier.begin()).group->count == count &&
+            has_same_resources(*(*earlier.begin()).group)) {
             return (*earlier.begin()).group;
         }
     }
-    const HeldResources held = held_by(alloc);
     const auto* token = tables.acl_tokens.find<TokenByAccessor>({job.nomad_token_id, {}, {}});
     model::ItemGroup group{
         .namespace_ = job.namespace_,

@@ -1,7 +1,9 @@
 #include "state/commands/array_changes.h"
 
+#include "base/check.h"
 #include "model/runs/steps.h"
 #include "model/runs/submission.h"
+#include "model/runs/submitted.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/item_controls.h"
@@ -13,6 +15,8 @@
 #include "state/tables.h"
 
 #include <algorithm>
+#include <utility>
+#include <vector>
 
 namespace nl::state::commands {
 namespace {
@@ -83,6 +87,79 @@ bool has_items_to_resume(
     });
 }
 
+bool has_same_item_limits(const model::TaskGroup& one, const model::TaskGroup& other) {
+    return one.max_run_duration == other.max_run_duration &&
+           one.reschedule_policy == other.reschedule_policy &&
+           one.ephemeral_disk == other.ephemeral_disk &&
+           std::ranges::equal(
+               one.tasks, other.tasks, {}, &model::Task::resources, &model::Task::resources
+           );
+}
+
+bool only_changes_limits(const Tables& tables, const model::Job& known, const model::Job& fresh) {
+    const model::Submission submission = model::submission_of(known);
+    if (feature_level(tables) < kArrayRepairsLevel || !submission.is_submitted ||
+        !submission.is_array || known.stop || known.gang || known.multiregion ||
+        fresh.task_groups.size() != 1) {
+        return false;
+    }
+    const model::TaskGroup& before = known.task_groups.front();
+    const model::Run* run = run_of_items(tables, known.namespace_, known.id, version_of_job(known));
+    const model::RunStep* step =
+        run == nullptr ? nullptr : tables.run_steps.find<StepByName>({run->id, before.name});
+    const bool is_open = step != nullptr && !model::is_over(step->state) &&
+                         run->state == model::RunState::Running && run->cancelled == 0;
+    if (!is_open || before.tasks.size() != 1 || fresh.task_groups.front().tasks.size() != 1) {
+        return false;
+    }
+    model::Job rest = fresh;
+    model::TaskGroup& group = rest.task_groups.front();
+    group.tasks.front().resources = before.tasks.front().resources;
+    group.ephemeral_disk = before.ephemeral_disk;
+    group.max_run_duration = before.max_run_duration;
+    group.reschedule_policy = before.reschedule_policy;
+    group.max_parallel = before.max_parallel;
+    rest.meta.erase(model::kMaxFailuresMeta);
+    if (const auto limit = known.meta.find(model::kMaxFailuresMeta); limit != known.meta.end()) {
+        rest.meta.insert(*limit);
+    }
+    return !spec_changed(known, rest);
+}
+
+void follow_new_limits(
+    Applying& a, const model::Job& known, const model::Job& amended, const Range<AllocRow>& allocs
+) {
+    const model::Run* found =
+        run_of_items(a.tables(), known.namespace_, known.id, version_of_job(known));
+    NL_ASSERT(found != nullptr);
+    model::Run run = *found;
+    const model::TaskGroup& group = amended.task_groups.front();
+    // As with a new version, repairing a paused array lets it go on.
+    if (!has_same_item_limits(known.task_groups.front(), group)) {
+        run.paused = false;
+        if (model::JobSummary* summary = a.summary(known.namespace_, known.id)) {
+            summary->paused = false;
+        }
+    }
+    std::vector<AllocRow> outdated;
+    for (const AllocView alloc : allocs) {
+        if (version_of_job(alloc.job()) == version_of_job(known) && !alloc.terminal() &&
+            !has_same_item_limits(alloc.group(), group)) {
+            outdated.push_back(alloc.row());
+        }
+    }
+    // An item that fails under its old limits has not had the repair, so it runs once more. The
+    // scheduler and the run then also agree on that, although they read different retry policies.
+    for (AllocRow& row : outdated) {
+        AllocDetails details = all_details(row);
+        details.desired_transition.force_reschedule = true;
+        set_details(row, std::move(details));
+        a.put_alloc(std::move(row), false);
+    }
+    // The leader reads the job of a run again when the run's row changes.
+    a.put_run(std::move(run));
+}
+
 void retry_failed_items(Applying& a, const model::Job& job, const Range<AllocRow>& allocs) {
     const model::Run* run = run_of_items(a.tables(), job.namespace_, job.id, version_of_job(job));
     if (feature_level(a.tables()) < kRetryLevel || run == nullptr ||
@@ -90,11 +167,14 @@ void retry_failed_items(Applying& a, const model::Job& job, const Range<AllocRow
         return;
     }
     const model::Run unchanged = *run;
+    const model::Submission submission = model::submission_of(job);
+    const bool may_retry =
+        submission.runs_as_submitter || (submission.is_submitted && submission.is_array &&
+                                         feature_level(a.tables()) >= kArrayRepairsLevel);
     AllocDesiredTransition retries;
     for (const AllocView alloc : allocs) {
-        if (version_of_job(alloc.job()) == version_of_job(job) &&
-            model::runs_as_submitter(alloc.group()) && is_retryable(alloc) &&
-            alloc.details().next_allocation.is_nil()) {
+        if (version_of_job(alloc.job()) == version_of_job(job) && may_retry &&
+            is_retryable(alloc) && alloc.details().next_allocation.is_nil()) {
             retries.items.push_back({alloc.id(), retry_transition(alloc)});
         }
     }

@@ -30,7 +30,19 @@ bool has_items_to_resume(
     const Tables& tables, const model::Job& job, const Range<AllocRow>& allocs
 );
 
-/// Runs the failed items of a running `job submit -here` array again, next to those that run.
+/// Returns true if an item gets the same resources, time limit and retries from both groups.
+bool has_same_item_limits(const model::TaskGroup& one, const model::TaskGroup& other);
+
+/// Returns true if `known` is a submitted array whose items have not all ended, and `fresh` differs
+/// only in its limits. Resuming it then amends its version. It is false below kArrayRepairsLevel.
+bool only_changes_limits(const Tables& tables, const model::Job& known, const model::Job& fresh);
+
+/// Completes such an amendment of `known`, which has already been replaced by `amended`.
+void follow_new_limits(
+    Applying& a, const model::Job& known, const model::Job& amended, const Range<AllocRow>& allocs
+);
+
+/// Runs the failed items of a running submitted array again, next to those that run.
 void retry_failed_items(Applying& a, const model::Job& job, const Range<AllocRow>& allocs);
 
 }  // namespace nl::state::commands

@@ -263,11 +263,13 @@ Index amend_version(Applying& a, const Job& known, JobRegister&& command) {
     std::vector<AllocRow> live;
     for (const AllocView alloc : allocs_of(a, known)) {
         if (alloc.job().create_index == known.create_index &&
-            alloc.job().version == known.version && !alloc.client_terminal()) {
+            alloc.job().version == known.version && !alloc.client_terminal() &&
+            has_same_item_limits(alloc.group(), stored->task_groups.at(alloc.row().origin->share->group))) {
             live.push_back(alloc.row());
         }
     }
-    // Preemption and the limit read an allocation's own copy of the job.
+    // Preemption and the limit read an allocation's own copy of the job. An item that started with
+    // other limits keeps its copy, and so those limits.
     for (AllocRow& row : live) {
         Origin origin = *row.origin;
         origin.share =
@@ -341,6 +343,9 @@ Result<void> apply(Applying& a, JobRegister&& command) {
     const bool resumes = command.resume;
     if (known != nullptr && !reopens && !spec_changed(*known, *command.job)) {
         job_modify_index = known->job_modify_index;
+    } else if (resumes && known != nullptr && only_changes_limits(a.tables(), *known, *command.job)) {
+        job_modify_index = amend_version(a, *known, std::move(command));
+        follow_new_limits(a, *known, *find_job(a, known->namespace_, known->id), allocs_of(a, *known));
     } else if (known != nullptr && amends(a, *known, *command.job)) {
         job_modify_index = amend_version(a, *known, std::move(command));
     } else {

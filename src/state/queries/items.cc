@@ -6,6 +6,7 @@
 #include "model/allocation/task_event_words.h"
 #include "model/runs/node_faults.h"
 #include "model/runs/steps.h"
+#include "model/runs/submitted.h"
 #include "model/runs/submitter_notes.h"
 #include "state/queries/attempts.h"
 #include "state/queries/instances.h"
@@ -333,6 +334,7 @@ std::string input_text(const Value::List* inputs, std::uint32_t index) {
 std::uint64_t work_hash(const model::Job& job, const model::TaskGroup& group) {
     model::Job of_job;
     of_job.meta = job.meta;
+    of_job.meta.erase(model::kMaxFailuresMeta);
     of_job.payload = job.payload;
     model::TaskGroup work;
     work.meta = group.meta;
