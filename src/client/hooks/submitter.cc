@@ -66,6 +66,15 @@ public:
     std::string_view name() const override { return "submitter"; }
 
     HookResult prestart(TaskHookContext& c) override {
+        // A later version comes from a user who has resumed the job.
+        const bool has_run =
+            c.earlier_attempts > 0 || (c.alloc.item_restarts > 0 && c.alloc.job->version == 0);
+        if (has_run && flag_at(c.task.config, {"runs_once"})) {
+            return std::unexpected(HookError{
+                HookFailure::Validation,
+                "the command was interrupted, and its submitter has forbidden another start"
+            });
+        }
         RecentEnvironments* const recent = c.runner.environments;
         if (recent != nullptr && environment_) {
             recent->add(*c.alloc.job, *environment_, c.runner.now.instant);
@@ -106,7 +115,7 @@ public:
             .node = c.node.name,
             .job_number = static_cast<std::uint64_t>(model::submission_number(*c.alloc.job)),
             .item_number = static_cast<std::uint64_t>(model::item_number(c.alloc)),
-            .restarts = static_cast<std::uint64_t>(c.alloc.item_restarts)
+            .restarts = static_cast<std::uint64_t>(c.alloc.item_restarts) + c.earlier_attempts
         };
         if (const std::string* input = c.alloc.run_item.as_string()) {
             pass_item_input(*input, c.spec);

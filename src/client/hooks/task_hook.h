@@ -80,6 +80,8 @@ struct TaskHookContext {
     const NetworkState* network{};
     /// An earlier attempt has run, and is over.
     bool tried_before{};
+    /// How many there were in this allocation.
+    std::uint64_t earlier_attempts{};
 };
 
 class TaskHook {

@@ -57,7 +57,8 @@ bool TaskRunner::run_hook(RunnerContext& c, TaskHook& hook, const TaskPaths& pat
         reported,
         false,
         network_.get(),
-        attempt_ > 0 && !is_start_unconfirmed_
+        attempt_ > 0 && !is_start_unconfirmed_,
+        attempt_ > 0 && is_start_unconfirmed_ ? attempt_ - 1 : attempt_
     };
     // Set this first, because the hook may resume or fail the setup synchronously.
     awaited_ = &hook;

@@ -6,15 +6,20 @@
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 
 #include <csignal>
 #include <string>
+#include <string_view>
 
 namespace nl::launcher {
 namespace {
 
 /// A client notices the start within a second or two. One that has gone must not hold the cores.
 constexpr int kSessionWaitMs = 30'000;
+/// Long enough for a server's machine to reboot.
+constexpr std::chrono::minutes kRenewalTimeout{5};
+constexpr std::size_t kCopyBytes = 64U << 10;
 
 int open_output(const char* path, int flags) {
     const std::string name = path;
@@ -57,6 +62,44 @@ void make_session_fifo() {
         "create",
         "the session"
     );
+}
+
+/// It exists once the session has a client.
+std::string session_mark() {
+    return std::string(setting(kSession)) + ".taken";
+}
+
+/// Returns false if the stream has broken, or if `fifo` ends while it is full. -1 never ends.
+bool write_to_stream(int stream, std::string_view bytes, int fifo) {
+    while (!bytes.empty()) {
+        const ssize_t size = write(stream, bytes.data(), bytes.size());
+        if (size >= 0) {
+            bytes.remove_prefix(static_cast<std::size_t>(size));
+            continue;
+        }
+        std::array<pollfd, 2> events{{{stream, POLLOUT, 0}, {fifo, 0, 0}}};
+        if (errno != EAGAIN || poll(events.data(), events.size(), -1) < 0 ||
+            events[1].revents != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/// The log gets every byte first, so a client can continue there after those that it has received.
+[[noreturn]] void copy_output(int source, int log, int session, int fifo) {
+    sigset_t all;
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, nullptr);
+    fcntl(session, F_SETFL, O_NONBLOCK);
+    std::string buffer(kCopyBytes, '\0');
+    bool is_connected = true;
+    for (ssize_t size = 0; (size = read(source, buffer.data(), buffer.size())) > 0;) {
+        const std::string_view bytes(buffer.data(), static_cast<std::size_t>(size));
+        write_to_stream(log, bytes, -1);
+        is_connected = is_connected && write_to_stream(session, bytes, fifo);
+    }
+    _exit(0);
 }
 
 }  // namespace
@@ -109,6 +152,46 @@ Session::Session() {
         }
         require(fd >= 0, "open", "the session");
     }
+    if (has_setting(kOutlastsSession)) {
+        start_copiers();
+    }
+}
+
+void Session::start_copiers() {
+    std::array<int, 2> lifetime{};
+    require(pipe2(lifetime.data(), O_CLOEXEC) == 0, "open", "the session");
+    for (const int log : {STDOUT_FILENO, STDERR_FILENO}) {
+        int& stream = streams_.at(static_cast<std::size_t>(log));
+        std::array<int, 2> ends{};
+        require(pipe2(ends.data(), O_CLOEXEC) == 0, "open", "the session");
+        // As a child of the launcher, a copier would count as a process of the command.
+        const pid_t parent = fork();
+        if (parent == 0) {
+            const pid_t copier = fork();
+            if (copier == 0) {
+                close(ends[1]);
+                copy_output(ends[0], log, stream, fifo_);
+            }
+            _exit(copier < 0 ? 1 : 0);
+        }
+        int status = 1;
+        require(
+            parent > 0 && waitpid(parent, &status, 0) == parent && status == 0,
+            "open",
+            "the session"
+        );
+        close(ends[0]);
+        close(stream);
+        stream = ends[1];
+    }
+    close(lifetime[1]);
+    copiers_ = lifetime[0];
+}
+
+void Session::flush() const {
+    char unused = 0;
+    while (copiers_ >= 0 && read(copiers_, &unused, 1) < 0 && errno == EINTR) {
+    }
 }
 
 void Session::adopt() const {
@@ -132,13 +215,29 @@ void Session::release() const {
     }
 }
 
-bool Session::is_abandoned() const {
+bool Session::is_abandoned() {
     pollfd end{.fd = fifo_, .events = 0, .revents = 0};
-    return exists() && poll(&end, 1, 0) == 1;
+    const bool has_broken = exists() && poll(&end, 1, 0) == 1;
+    if (!has_broken || !has_setting(kOutlastsSession)) {
+        return has_broken;
+    }
+    // Only a change of the file's time counts, because the system's clock may jump.
+    const auto now = std::chrono::steady_clock::now();
+    struct stat mark{};
+    stat(session_mark().c_str(), &mark);
+    if (!renewed_ || mark.st_mtime != renewal_mark_) {
+        renewed_ = now;
+        renewal_mark_ = mark.st_mtime;
+    }
+    return now - *renewed_ > kRenewalTimeout;
+}
+
+int renew_session() {
+    return utimensat(AT_FDCWD, session_mark().c_str(), nullptr, 0) == 0 ? 0 : kExitNotStarted;
 }
 
 int attach_session() {
-    const std::string taken = std::string(setting(kSession)) + ".taken";
+    const std::string taken = session_mark();
     if (mknod(taken.c_str(), S_IFREG | S_IRUSR, 0) != 0) {
         give_up("attach to", "the session", "it has a client already", kExitNotStarted);
     }

@@ -3,6 +3,9 @@
 // process with a message.
 
 #include <array>
+#include <chrono>
+#include <ctime>
+#include <optional>
 
 namespace nl::launcher {
 
@@ -22,15 +25,29 @@ public:
     /// In the launcher: closes the streams, so that they end with the command.
     void release() const;
     bool exists() const { return fifo_ >= 0; }
-    /// Returns true once the client's side has gone.
-    bool is_abandoned() const;
+    /// Returns true once the client's side has gone. With kOutlastsSession, it must also have
+    /// failed to call renew_session() for five minutes.
+    bool is_abandoned();
+    /// After the command's end: waits until its output has been copied. A reader that never takes
+    /// it holds the item until it is stopped.
+    void flush() const;
 
 private:
+    /// Puts a process between the command and each output stream, which also writes to the log.
+    void start_copiers();
+
     int fifo_{-1};
     std::array<int, 3> streams_{-1, -1, -1};
+    /// A pipe that ends with the last copier.
+    int copiers_{-1};
+    /// When the broken session was last renewed, and the time that its file then had.
+    std::optional<std::chrono::steady_clock::time_point> renewed_;
+    std::time_t renewal_mark_{};
 };
 
 /// Lends this process's streams to the launcher, and returns when the launcher has ended.
 int attach_session();
+/// Tells the launcher that the client of a broken session still waits.
+int renew_session();
 
 }  // namespace nl::launcher

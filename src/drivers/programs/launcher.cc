@@ -148,7 +148,11 @@ void enter_directory(int fault_pipe) {
     const char* directory = setting(kDirectory);
     const char* identity = setting(kDirectoryIdentity);
     const bool is_origin = *setting(kIsOrigin) != '\0';
+    const bool needs_proof = !is_origin && has_setting(kProof);
     const auto lacks_file_system = [&] {
+        if (needs_proof) {
+            return access(setting(kProof), F_OK) != 0;
+        }
         const char* recorded = std::strstr(identity, " on ");
         return recorded != nullptr
                    ? !io::FileSystemIdentity::parse(recorded + 4).holds(directory, is_origin)
@@ -171,6 +175,13 @@ void enter_directory(int fault_pipe) {
         return;
     }
     const auto found = io::DirectoryIdentity::of(".");
+    if (needs_proof) {
+        // A copy has the proof too, and a mount below the proof's directory may hide the real one.
+        if (lacks_file_system() || found.inode != submitted[0]) {
+            refuse("use", "it is not the directory of the submitter's machine", true);
+        }
+        return;
+    }
     if (!is_origin && !found.matches({submitted[0], submitted[1]})) {
         refuse("use", "it is not shared with the submitter's machine", lacks_file_system());
     }
@@ -264,8 +275,10 @@ std::string memory_file(const char* name, const std::vector<char*>& parts) {
     std::string state;
     if (has_setting(kScript)) {
         script = memory_file("script", entries_after(std::string(kScript) + "="));
-        state = "NOMAD_STATE_FILE=" + memory_file("state", {});
         command[0] = script.data();
+    }
+    if (has_setting(kScript) || has_setting(kSession)) {
+        state = "NOMAD_STATE_FILE=" + memory_file("state", {});
         variables.push_back(state.data());
     }
     execute(command, std::move(variables));
@@ -292,7 +305,7 @@ void enter(char** command) {
 
 int launch(char** command, long (*count_oom_kills)(const char* path)) {
     limit_cgroup();
-    const Session session;
+    Session session;
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     sigset_t all;
     sigfillset(&all);
@@ -323,6 +336,7 @@ int launch(char** command, long (*count_oom_kills)(const char* path)) {
         .is_abandoned = [&] { return session.is_abandoned(); }
     };
     const FamilyEnd end = supervise_family(child, rules);
+    session.flush();
     record_fault(fault_pipe[0]);
     if (end.is_out_of_memory) {
         mknod(setting(kOomMark), S_IFREG | S_IRUSR, 0);

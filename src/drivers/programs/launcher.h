@@ -2,6 +2,7 @@
 // `nomad-lite-shim launch COMMAND...` sets a task's limits, runs the command as its submitter, and
 // ends with it. `nomad-lite-shim enter COMMAND...` only runs the command, for `alloc exec`.
 // `nomad-lite-shim attach` lends its standard streams to a launcher that waits for a session.
+// `nomad-lite-shim renew` keeps a command running whose session has broken.
 //
 // Their settings are variables, because any user can read a process's arguments.
 
@@ -26,6 +27,8 @@ inline constexpr const char* kDirectory = "NL_DIRECTORY";
 /// The directory's io::DirectoryIdentity on the submitter's node, as two numbers. " on " and its
 /// io::FileSystemIdentity may follow, which launchers of earlier releases ignore.
 inline constexpr const char* kDirectoryIdentity = "NL_DIRECTORY_IDENTITY";
+/// A file whose presence proves that this node shares the directory's file system, or "".
+inline constexpr const char* kProof = "NL_PROOF";
 /// Empty on other nodes than the submitter's.
 inline constexpr const char* kIsOrigin = "NL_IS_ORIGIN";
 /// The file that gets the reason if the node lacks the directory's file system.
@@ -55,6 +58,8 @@ inline constexpr const char* kKeepsStderr = "NL_KEEPS_STDERR";
 inline constexpr const char* kSharesStdout = "NL_SHARES_STDOUT";
 /// The path of the FIFO through which a session arrives, if the command waits for one.
 inline constexpr const char* kSession = "NL_SESSION";
+/// Not empty if the command's output also goes to the logs, so that it can outlast its session.
+inline constexpr const char* kOutlastsSession = "NL_OUTLASTS_SESSION";
 /// Repeated, with the parts of a script that takes the place of the command's first word.
 inline constexpr const char* kScript = "NL_SCRIPT";
 

@@ -199,6 +199,9 @@ int main(int argc, char** argv) {
     if (argc == 2 && std::strcmp(argv[1], "attach") == 0) {
         return nl::launcher::attach_session();
     }
+    if (argc == 2 && std::strcmp(argv[1], "renew") == 0) {
+        return nl::launcher::renew_session();
+    }
     if (argc != 6 && argc != 7) {
         return 2;
     }

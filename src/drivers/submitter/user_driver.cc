@@ -95,6 +95,7 @@ public:
             {model::kUnenforcedAttribute, item_limits_.unenforced()},
             // Items that share cores are outside that cgroup, so they would escape its limit.
             {model::kItemCoresAttribute, has_parent_limit(tasks().cgroups()) ? "false" : "true"},
+            {model::kProofsAttribute, "true"},
             {model::kSharesAttribute, group_.empty() ? "" : network_mount_points()},
         };
         std::erase_if(attributes, [](const auto& one) { return one.second.empty(); });
@@ -145,7 +146,7 @@ public:
         NL_TRY_VOID(set_command("enter", request.command, spec));
         if (request.command[0] == model::kAttachCommand &&
             !env_value(spec, launcher::kSession).empty()) {
-            spec.argv = {spec.argv[0], "attach"};
+            spec.argv = {spec.argv[0], request.command.size() == 1 ? "attach" : "renew"};
         }
         return tasks().exec(id, std::move(spec), request, std::move(handlers));
     }

@@ -43,6 +43,8 @@ Result<void> add_item_options(const UserTaskConfig& config, supervisor::SpawnSpe
         return fail(ErrorCode::InvalidArgument, "file_mode must be \"truncate\" or \"append\"");
     }
     const bool continues_errors = config.file_mode.empty() && config.is_retry;
+    add_launcher_setting(spec, launcher::kProof, config.proof);
+    add_launcher_setting(spec, launcher::kOutlastsSession, config.outlasts_session ? "1" : "");
     add_launcher_setting(spec, launcher::kStdin, config.stdin_file);
     add_launcher_setting(spec, launcher::kStdout, config.stdout_file);
     add_launcher_setting(spec, launcher::kStderr, config.stderr_file);

@@ -33,6 +33,13 @@ struct UserTaskConfig {
     bool has_session{};
     /// The environment has a script. Nodes that would not run it reject this option.
     bool has_script{};
+    /// A file that the submitter has created in the directory's shared file system. Other nodes run
+    /// the command only if they see it.
+    std::string proof;
+    /// The command is not started again after an interruption. The node's hook enforces that.
+    bool runs_once{};
+    /// The command continues if its session's connection breaks.
+    bool outlasts_session{};
     /// The node adds these.
     std::string environment;
     std::int64_t time_limit_ms{};
@@ -57,7 +64,10 @@ struct UserTaskConfig {
         (16, has_session),
         (17, has_script),
         (18, time_limit_ms),
-        (19, is_retry)
+        (19, is_retry),
+        (30, proof),
+        (31, runs_once),
+        (32, outlasts_session)
     )
 };
 

@@ -22,6 +22,7 @@ inline constexpr const char* kStdoutBytesDetail = "stdout_bytes";
 inline constexpr const char* kStepProcessName = "srun";
 
 /// Executing this in an item that waits for a session gives the item that session's streams.
+/// With an argument, it only tells an item that outlasts its session that its client still waits.
 inline constexpr const char* kAttachCommand = "nomad-lite-attach";
 
 }  // namespace nl::model

@@ -14,7 +14,7 @@ inline bool is_item_cancelled(const model::RunStep* step, std::uint32_t index) {
     return step != nullptr && std::ranges::binary_search(step->cancelled, index);
 }
 
-/// Returns how many attempts of the allocation's item have ended before it, in its job version.
+/// Returns how often the allocation's item was started before it, in any version of its job.
 std::int64_t count_earlier_attempts(const Snapshot& snapshot, const AllocView& alloc);
 
 }  // namespace nl::state
