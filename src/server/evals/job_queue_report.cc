@@ -104,6 +104,7 @@ std::string describe_wait(const model::AllocMetric& reason) {
         })->first;
     for (const auto& [prefix, phrase] :
          {std::pair("cpu", "CPU"),
+          std::pair("cores", "CPU"),
           std::pair("devices", "devices"),
           std::pair("network", "a port"),
           std::pair("quota", "its namespace's quota"),

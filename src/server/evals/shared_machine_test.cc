@@ -153,7 +153,7 @@ TEST_F(SharedMachine, ViewsCountTheCoresOfItemsAndNameThemBeforeMemory) {
     const state::Snapshot now = cluster.snapshot();
     EXPECT_EQ(state::reserved_on_node(now, running("web").at(0).node_id).cpu, 2300);
     EXPECT_EQ(state::reserved_by(*now.alloc(running("sweep").at(0).id)).cpu, 1000);
-    EXPECT_EQ(waits_for("sweep"), "cores");
+    EXPECT_EQ(waits_for("sweep"), "CPU");
     const auto report = cluster.queue({.namespaces = {"default"}, .job_id = "sweep", .limit = 1});
     EXPECT_EQ(report->jobs.at(0).millicores, 1000);
 
