@@ -23,6 +23,7 @@ Registry make_registry() {
     NL_COMMANDS(add_sentinel_commands);
     NL_COMMANDS(add_user_commands);
     NL_COMMANDS(add_user_limits_commands);
+    NL_COMMANDS(add_user_settings_commands);
     NL_COMMANDS(add_user_trust_commands);
 
     // agent/

@@ -30,7 +30,8 @@
 //        failed deployments may recover; submissions have numbers, labels, holds and dependencies
 //        on each other; single items are cancelled and requeued; a team has default limits
 //    13  resuming a running submission changes its limits within its run; submissions may halt
-//        after failures; items that run as their submitter reserve no disk
+//        after failures; items that run as their submitter reserve no disk;
+//        a team declares shared directories, and the time limit of a running job can change
 
 #include "state/snapshot.h"
 
@@ -281,6 +282,12 @@ inline bool has_submission_controls(const Snapshot& snapshot) {
 /// A running submission may get new limits, may halt after failures, and may reserve no disk.
 inline bool has_array_repairs(const Snapshot& snapshot) {
     return feature_level(snapshot) >= kArrayRepairsLevel;
+}
+
+/// A team may have model::TeamSettings, the time limit of a submission may change in place, and its
+/// task may have the options of model::kProofsAttribute.
+inline bool has_team_settings(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 13;
 }
 
 }  // namespace nl::state

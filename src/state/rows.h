@@ -7,6 +7,7 @@
 #include "model/job/job_records.h"
 #include "model/operator.h"
 #include "model/runs/item_record.h"
+#include "model/runs/team_settings.h"
 #include "model/variable.h"
 #include "state/alloc_row.h"
 
@@ -80,6 +81,8 @@ struct ClusterMeta {
     std::string team_quota{};
     /// The longest time limit that a member's new job may have, or zero. Likewise.
     Duration team_max_run_time{};
+    /// Requires feature level 13.
+    Box<model::TeamSettings> team_settings{};
 
     NL_FIELDS(
         ClusterMeta,
@@ -92,7 +95,8 @@ struct ClusterMeta {
         (7, modify_index),
         (8, last_item_number),
         (9, team_quota),
-        (10, team_max_run_time)
+        (10, team_max_run_time),
+        (20, team_settings)
     )
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// The handlers that list submissions, and that cancel or requeue single items.
+// The handlers that list submissions, change their time limits, and cancel or requeue single items.
 
 #include "api/routes.h"
 
@@ -9,5 +9,9 @@ Outcome list_submissions(const Request& request, const PathValues& path, const C
 
 Outcome cancel_job_items(const Request& request, const PathValues& path, const Context& context);
 Outcome requeue_job_items(const Request& request, const PathValues& path, const Context& context);
+
+Outcome set_submission_time_limit(
+    const Request& request, const PathValues& path, const Context& context
+);
 
 }  // namespace nl::api

@@ -282,6 +282,27 @@ Index amend_version(Applying& a, const Job& known, JobRegister&& command) {
     return a.index();
 }
 
+/// Amends the version, and sends it to the nodes of its running items, which enforce the limit.
+Index change_time_limit(Applying& a, const Job& known, JobRegister&& command) {
+    const Index index = amend_version(a, known, std::move(command));
+    std::vector<AllocRow> running;
+    for (const AllocView alloc : allocs_of(a, known)) {
+        if (version_of_job(alloc.job()) == version_of_job(known) && !alloc.terminal()) {
+            running.push_back(alloc.row());
+        }
+    }
+    for (AllocRow& row : running) {
+        Origin origin = *row.origin;
+        origin.share =
+            a.share(known.namespace_, known.id, known.version, origin.share->task_group().name);
+        if (origin.share != nullptr) {
+            row.origin = Ref<Origin>::of(std::move(origin));
+            a.put_alloc(std::move(row), true);
+        }
+    }
+    return index;
+}
+
 bool amends(Applying& a, const Job& known, const Job& fresh) {
     const std::uint64_t level = feature_level(a.tables());
     const Range<AllocRow> allocs = allocs_of(a, known);
@@ -343,6 +364,8 @@ Result<void> apply(Applying& a, JobRegister&& command) {
     const bool resumes = command.resume;
     if (known != nullptr && !reopens && !spec_changed(*known, *command.job)) {
         job_modify_index = known->job_modify_index;
+    } else if (known != nullptr && command.changes_time_limit) {
+        job_modify_index = change_time_limit(a, *known, std::move(command));
     } else if (resumes && known != nullptr && only_changes_limits(a.tables(), *known, *command.job)) {
         job_modify_index = amend_version(a, *known, std::move(command));
         follow_new_limits(a, *known, *find_job(a, known->namespace_, known->id), allocs_of(a, *known));

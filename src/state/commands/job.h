@@ -43,6 +43,9 @@ struct JobRegister {
     Box<VariableRow> environment{};
     /// Pauses the job's run before any step starts. Requires has_submission_controls().
     bool hold{};
+    /// The job differs from the registered one only in its time limit, which then also applies to
+    /// its running items. Requires has_team_settings().
+    bool changes_time_limit{};
 
     NL_FIELDS(
         JobRegister,
@@ -54,7 +57,8 @@ struct JobRegister {
         (6, keep_versions),
         (7, resume),
         (8, environment),
-        (9, hold)
+        (9, hold),
+        (20, changes_time_limit)
     )
 };
 

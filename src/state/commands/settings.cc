@@ -66,6 +66,9 @@ Result<void> apply(Applying& a, const TeamLimitsSet& command) {
     ClusterMeta row = old == nullptr ? ClusterMeta{} : *old;
     row.team_quota = command.quota.value_or(row.team_quota);
     row.team_max_run_time = command.max_run_time.value_or(row.team_max_run_time);
+    if (command.settings) {
+        row.team_settings = command.settings;
+    }
     if (!row.team_quota.empty() &&
         a.tables().quotas.find<TeamQuotaByName>({row.team_quota, {}, {}}) == nullptr) {
         return fail(ErrorCode::InvalidArgument, "quota \"{}\" does not exist", row.team_quota);

@@ -1,6 +1,7 @@
 #pragma once
 // The command that sets the limits of a team's members. It requires feature level 12.
 
+#include "model/runs/team_settings.h"
 #include "state/command.h"
 
 #include <optional>
@@ -18,7 +19,9 @@ struct TeamLimitsSet {
     static constexpr CommandType kType = CommandType::TeamLimitsSet;
     std::optional<std::string> quota{};
     std::optional<Duration> max_run_time{};
-    NL_FIELDS(TeamLimitsSet, (1, quota), (2, max_run_time))
+    /// Replaces all settings. Requires has_team_settings().
+    Box<model::TeamSettings> settings{};
+    NL_FIELDS(TeamLimitsSet, (1, quota), (2, max_run_time), (3, settings))
 };
 
 Result<void> apply(Applying& a, const TeamLimitsSet& command);

@@ -1,0 +1,77 @@
+// Changes the time limit of a job that runs as its submitter, and nothing else of it.
+#include "api/handling/access.h"
+#include "api/handling/body.h"
+#include "api/handling/params.h"
+#include "api/handling/writing.h"
+#include "api/runs/submissions.h"
+#include "api/status.h"
+#include "model/runs/submission.h"
+#include "model/runs/submitter.h"
+#include "state/commands/job.h"
+#include "state/features.h"
+
+namespace nl::api {
+namespace {
+
+constexpr Duration kSubmissionTimeLimitMax = hours(100 * 365 * 24);
+
+/// An owner may always lower a limit, also one that an administrator has set above the team's.
+Result<void> check_owner_may_set(const model::Job& job, Duration wanted, const Context& context) {
+    const Duration longest = context.state.cluster_meta().team_max_run_time;
+    const Duration current = job.task_groups.front().max_run_duration.value_or(Duration{});
+    const bool is_limited =
+        model::is_member_namespace(job.namespace_) && longest.ns > 0 && !may_manage(context);
+    const bool is_lower = current.ns == 0 || (wanted.ns > 0 && wanted <= current);
+    if (is_limited && !is_lower && (wanted.ns == 0 || wanted > longest)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "the team's longest run time is {}: ask an administrator for more",
+            to_string(longest)
+        );
+    }
+    return {};
+}
+
+}  // namespace
+
+Outcome set_submission_time_limit(
+    const Request& request, const PathValues& path, const Context& context
+) {
+    if (!state::has_team_settings(context.state)) {
+        return text_response(
+            400, fmt::format("a time limit cannot be changed yet: {}", state::kRaiseLevelAdvice)
+        );
+    }
+    const auto old = context.state.job(namespace_of(request), path[0]);
+    if (old == nullptr) {
+        return text_response(404, "job not found");
+    }
+    if (!model::submission_of(*old).runs_as_submitter) {
+        return text_response(400, "only a job that runs as its submitter can be changed this way");
+    }
+    if (old->stop || old->status == "dead") {
+        return text_response(400, "the job has ended");
+    }
+    NL_TRY(const Value body, body_object(request));
+    const Duration wanted{int_member(body, "MaxRunDuration").value_or(-1)};
+    if (wanted.ns != 0 && (wanted < seconds(1) || wanted > kSubmissionTimeLimitMax)) {
+        return text_response(
+            400, "MaxRunDuration must be from one second to 100 years, or 0 for no limit"
+        );
+    }
+    NL_TRY_VOID(check_owner_may_set(*old, wanted, context));
+    model::Job job = *old;
+    job.task_groups.front().max_run_duration = wanted.ns > 0 ? std::optional(wanted) : std::nullopt;
+    commands::JobRegister command;
+    // The queue plans with the limit.
+    command.eval = new_eval(job, "job-register", context);
+    command.job = std::make_shared<const model::Job>(std::move(job));
+    command.enforce_index = true;
+    command.check_index = old->job_modify_index;
+    command.changes_time_limit = true;
+    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
+        return write_response("{}", applied.index);
+    });
+}
+
+}  // namespace nl::api
