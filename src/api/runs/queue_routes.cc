@@ -8,6 +8,7 @@
 #include "api/request_bodies.h"
 #include "api/routes.h"
 #include "api/runs/held_time.h"
+#include "api/runs/queue_rows.h"
 #include "api/status.h"
 #include "jobspec/step_graph.h"
 #include "model/answers/queue_responses.h"
@@ -38,12 +39,6 @@ constexpr std::uint64_t kQueueJobsDefault = 100;
 constexpr std::uint64_t kQueueJobsMax = 10'000;
 /// The most children in one entry of the log.
 constexpr std::size_t kChildrenAtOnce = 256;
-
-/// The members of a team see each other's rows, which have no commands.
-bool may_see_queue(const Context& context, std::string_view ns) {
-    return may(context, ns, policy::Capability::ReadJob) ||
-           (caller_of(context).member && model::is_member_namespace(ns));
-}
 
 Outcome read_queue(
     const Request& request,
@@ -136,21 +131,6 @@ Outcome list_queue_tenants(
 
 using model::RunningJob;
 using model::RunningOnNode;
-
-/// Returns when the allocation reaches its time limit, or 0.
-std::int64_t deadline_of_alloc(const state::AllocView& alloc) {
-    const model::TaskGroup& group = alloc.group();
-    Duration limit = group.max_run_duration.value_or(Duration{});
-    if (group.tasks.size() == 1 && group.tasks.front().max_run_duration) {
-        const Duration own = *group.tasks.front().max_run_duration;
-        limit = limit.ns > 0 ? std::min(limit, own) : own;
-    }
-    if (limit.ns <= 0) {
-        return 0;
-    }
-    const std::int64_t start = std::max(first_task_start(alloc).unix_ns, alloc.create_time());
-    return start + std::min(limit.ns, INT64_MAX - start);
-}
 
 void add_to_node(const state::AllocView& alloc, RunningOnNode& node) {
     const std::int64_t deadline = deadline_of_alloc(alloc);

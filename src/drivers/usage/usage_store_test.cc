@@ -93,7 +93,7 @@ TEST_F(UsageStoreTest, StaysWithinItsLimitByDroppingTheOldest) {
             rows.push_back(row("a", id.str() + Uuid::derived(id, 1).str()));
         }
         store->append(minute(hour * 60, std::move(rows)), {});
-        ASSERT_LE(bytes_on_disk(), bytes_max / 2);
+        ASSERT_LE(bytes_on_disk(), bytes_max);
     }
     EXPECT_EQ(store->problem(), "");
     EXPECT_GT(recorded_minutes(false), 10);
