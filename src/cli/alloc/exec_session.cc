@@ -81,6 +81,9 @@ public:
                 return false;
             }
             (err ? env_.err : env_.out)(*bytes);
+            if (flags_.on_output) {
+                flags_.on_output(err, bytes->size());
+            }
         }
         // The agent may have closed the connection while a slow reader held up the output. A
         // heartbeat would then reset the connection, and the rest of the output would be lost.

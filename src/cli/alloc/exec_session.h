@@ -6,6 +6,7 @@
 #include "cli/context.h"
 #include "cli/requests/api.h"
 
+#include <functional>
 #include <string>
 
 namespace nl::cli {
@@ -15,6 +16,8 @@ struct ExecFlags {
     bool tty{false};
     /// The first letter of the escapes after a newline; 0: none.
     char escape{'~'};
+    /// If set, it is called with the size of each piece of output that was written.
+    std::function<void(bool is_error, std::size_t size)> on_output{};
 };
 
 /// -i, -t and -e, as both commands take them.

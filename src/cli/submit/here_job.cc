@@ -3,6 +3,7 @@
 #include "base/strings.h"
 #include "cli/requests/decode.h"
 #include "cli/submit/here_placement.h"
+#include "cli/submit/shared_directories.h"
 #include "cli/submit/submitter_environment.h"
 #include "io/directory_identity.h"
 #include "model/runs/submitted.h"
@@ -145,7 +146,9 @@ bool is_interactive_shell(const HereOptions& options) {
            std::all_of(options.command.begin() + 1, options.command.end(), is_plain_flag);
 }
 
-Value here_task(const Context& context, const HereOptions& options, const std::string& origin) {
+Value here_task(
+    const Context& context, const HereOptions& options, const HerePlacement& placement
+) {
     const mode_t mask = ::umask(S_IRWXG | S_IRWXO);
     ::umask(mask);
     const auto identity = io::DirectoryIdentity::of(options.directory.c_str());
@@ -153,7 +156,16 @@ Value here_task(const Context& context, const HereOptions& options, const std::s
     add_optional_config(options, config);
     config["uid"] = std::to_string(::geteuid());
     config["directory"] = options.directory;
-    config["origin"] = origin;
+    config["origin"] = placement.origin;
+    if (!placement.proof.empty()) {
+        config["proof"] = placement.proof;
+    }
+    if (placement.has_proofs && options.runs_once) {
+        config["runs_once"] = true;
+    }
+    if (placement.has_proofs && options.outlasts_session) {
+        config["outlasts_session"] = true;
+    }
     config["directory_identity"] = fmt::format(
         "{} {} on {}",
         identity.inode,
@@ -178,7 +190,7 @@ Value here_job(const Context& context, const HereOptions& options, const HerePla
         {"ReschedulePolicy", Value::Map{{"Attempts", 0}}},
         // An item on an unreachable node may still be writing to the directory.
         {"Disconnect", Value::Map{{"Replace", false}}},
-        {"Tasks", Value::List{here_task(context, options, placement.origin)}},
+        {"Tasks", Value::List{here_task(context, options, placement)}},
     };
     if (!options.inputs.empty()) {
         group["Each"] = Value::List(options.inputs.begin(), options.inputs.end());
@@ -199,6 +211,11 @@ Value here_job(const Context& context, const HereOptions& options, const HerePla
     // A command that is waited for has shown its output, and its environment need not stay.
     if (!options.inputs.empty() || !options.waits) {
         job.as_map()->emplace("Retain", Value::Map{{"Age", kSubmissionRetention.ns}});
+    }
+    if (!placement.pinned_by.empty()) {
+        job.as_map()->at("Meta").as_map()->emplace(
+            fmt::format("{}{}", model::kLabelMetaPrefix, model::kPinnedLabel), placement.pinned_by
+        );
     }
     change_item_limits(job, placement.limits);
     return job;
@@ -224,17 +241,24 @@ Result<void> check_here_options(const HereOptions& options) {
 Result<HereRequest> prepare_here_job(const Context& context, Api& api, const HereOptions& options) {
     NL_TRY_VOID(check_here_options(options));
     NL_TRY(const HerePlacement placement, place_here(context, api, options));
+    if (!placement.warning.empty() && !options.is_quiet) {
+        context.ui().warn("Node " + placement.warning + ".");
+    }
     return HereRequest{
         .job = here_job(context, options, placement),
         .request =
             {{"Environment",
               encoded_environment(options.environment, options.directory, options.script)},
              {"EnforceIndex", true},
-             {"JobModifyIndex", 0}}
+             {"JobModifyIndex", 0}},
+        .proof = placement.proof,
+        .warning = placement.warning,
+        .outlasts_session = placement.has_proofs && options.outlasts_session
     };
 }
 
 Result<model::JobRegisterResponse> register_here_job(Api& api, HereRequest request) {
+    NL_TRY_VOID(write_proof(request.proof));
     request.request["Job"] = std::move(request.job);
     return decode_response<model::JobRegisterResponse>(
         api.put({"jobs"}, {}, std::move(request.request))

@@ -10,6 +10,10 @@ struct HereRequest {
     Value job{};
     /// The other members of the request that registers it.
     Value::Map request{};
+    /// As in HerePlacement. The warning is printed already, unless the options are quiet.
+    std::string proof{};
+    std::string warning{};
+    bool outlasts_session{};
 };
 
 /// Chooses the job's ID, nodes and default limits. The job records this process's UID, umask and

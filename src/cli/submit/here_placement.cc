@@ -3,6 +3,7 @@
 #include "base/strings.h"
 #include "cli/requests/decode.h"
 #include "cli/submit/here_limits.h"
+#include "cli/submit/shared_directories.h"
 #include "io/directory_identity.h"
 #include "model/runs/submitter.h"
 
@@ -64,31 +65,6 @@ Result<void> check_runs_as_submitter(const SubmitterNode& node, bool is_member) 
         );
     }
     return {};
-}
-
-/// Other machines have the system's programs too, but not a virtualenv on this machine's disk.
-bool needs_local_program(const HereOptions& options) {
-    const auto is_local = [](const std::string& path) {
-        return !path.empty() && !path.starts_with("/usr/") && !path.starts_with("/bin/") &&
-               !io::is_on_network(path.c_str());
-    };
-    const auto variable = [&](const char* name) {
-        const auto found = options.environment.find(name);
-        return found == options.environment.end() ? std::string() : found->second;
-    };
-    std::string program = options.script.empty() ? options.command[0] : "/bin/sh";
-    if (options.command.size() == 1 && !options.is_literal) {
-        program = std::string(strings::split(strings::trim(program), " ").front());
-    }
-    const std::string path = variable("PATH");
-    for (const std::string_view directory : strings::split(path, ":")) {
-        const std::string file = fmt::format("{}/{}", directory, program);
-        if (!program.contains('/') && ::access(file.c_str(), X_OK) == 0) {
-            program = file;
-        }
-    }
-    return (program.contains('/') && is_local(program)) || is_local(variable("VIRTUAL_ENV")) ||
-           is_local(variable("CONDA_PREFIX"));
 }
 
 /// Returns the mount point of the node's network file system that has the directory, or "".
@@ -183,10 +159,104 @@ Value any_of_constraint(const std::string& attribute, const std::vector<std::str
     };
 }
 
+/// The nodes that can use a job's directory and program, before its options narrow them.
+struct NodeReach {
+    std::vector<SubmitterNode> nodes{};
+    /// A constraint that selects them and any that join later, or null if only their IDs do.
+    Value rule{};
+    std::string proof{};
+    /// Why only the submitter's node remains, and the path that is to blame.
+    std::string_view pinned_by{};
+    std::string local_path{};
+};
+
+Result<NodeReach> find_reach(
+    const Context& context,
+    const HereOptions& options,
+    const model::SubmitterInfo& info,
+    const SubmitterNode& own
+) {
+    const std::string& directory = options.directory;
+    const bool is_member = !info.namespace_.empty();
+    const std::string declared =
+        own.has_proofs ? model::root_of_path(info.settings.shared_directories, directory) : "";
+    const std::string proof =
+        declared.empty() ? "" : choose_proof(declared, directory, context.env().now());
+    NodeReach out;
+    NL_TRY(out.nodes, named_nodes(options.nodes, info.nodes));
+    if (!out.nodes.empty()) {
+        const bool names_other =
+            std::ranges::count(out.nodes, own.id, &SubmitterNode::id) < std::ssize(out.nodes);
+        const bool can_prove = std::ranges::all_of(out.nodes, &SubmitterNode::has_proofs);
+        out.proof = names_other && can_prove ? proof : "";
+        return out;
+    }
+    const std::string mount =
+        io::is_on_network(directory.c_str()) ? share_with(own, directory) : "";
+    const std::string program = find_local_program(options, info.settings);
+    if (proof.empty() && mount.empty()) {
+        out.pinned_by =
+            declared.empty() ? model::kPinnedByDirectory : model::kPinnedByReadOnlyDirectory;
+        out.local_path = directory;
+    } else if (!program.empty()) {
+        out.pinned_by = model::kPinnedByProgram;
+        out.local_path = program;
+    } else {
+        for (const SubmitterNode& node : info.nodes) {
+            const bool has_directory =
+                proof.empty() ? share_with(node, directory) == mount : node.has_proofs;
+            if (has_directory && check_runs_as_submitter(node, is_member)) {
+                out.nodes.push_back(node);
+            }
+        }
+        out.proof = proof;
+        out.rule =
+            proof.empty()
+                ? any_of_constraint(std::string("attr.") + model::kSharesAttribute, {mount})
+                : any_of_constraint(std::string("attr.") + model::kProofsAttribute, {"true"});
+        // The machine that exports the directory has no such mount.
+        if (proof.empty() && out.nodes.size() == 1) {
+            out.pinned_by = model::kPinnedByDirectory;
+            out.local_path = directory;
+        }
+    }
+    if (out.nodes.empty()) {
+        out.nodes.push_back(own);
+    }
+    return out;
+}
+
+/// Returns a warning if the job's own node cannot start all its items now, while another could.
+std::string idle_node_warning(
+    const HereOptions& options,
+    const HerePlacement& placement,
+    const SubmitterNode& own,
+    const std::vector<SubmitterNode>& others
+) {
+    const ItemLimits& limits = placement.limits;
+    std::int64_t items = std::max<std::int64_t>(std::ssize(options.inputs), 1);
+    if (limits.max_parallel.value_or(0) > 0) {
+        items = std::min(items, *limits.max_parallel);
+    }
+    const auto has_room = [&](const SubmitterNode& node, std::int64_t count) {
+        return node.has_room_for(
+            count * limits.millicores.value_or(limits.cpus.value_or(1) * model::kMillicoresPerCore),
+            count * limits.reserved_memory_mb.value_or(limits.memory_mb.value_or(0)),
+            count * limits.gpus.value_or(0)
+        );
+    };
+    const auto idle =
+        std::ranges::find_if(others, [&](const SubmitterNode& node) { return has_room(node, 1); });
+    // Older servers do not report what is in use.
+    if (!own.used_millicores || has_room(own, items) || idle == others.end()) {
+        return "";
+    }
+    return fmt::format("{} has room, but {}", idle->name, placement.pinning);
+}
+
 }  // namespace
 
 Result<HerePlacement> place_here(const Context& context, Api& api, const HereOptions& options) {
-    const std::string& directory = options.directory;
     const ItemLimits& given = options.limits;
     NL_TRY_OR(const Value response, api.find({"submitter"}), "Error submitting job");
     if (response.is_null()) {
@@ -196,27 +266,37 @@ Result<HerePlacement> place_here(const Context& context, Api& api, const HereOpt
     const bool is_member = !info.namespace_.empty();
     const std::vector<SubmitterNode>& all = info.nodes;
     NL_TRY(const SubmitterNode own, node_of_this_machine(all, is_member));
-    NL_TRY(std::vector<SubmitterNode> nodes, named_nodes(options.nodes, all));
-    const std::string share = share_with(own, directory);
-    const bool runs_anywhere = nodes.empty() && !share.empty() &&
-                               io::is_on_network(directory.c_str()) &&
-                               !needs_local_program(options);
-    if (runs_anywhere) {
-        for (const SubmitterNode& node : all) {
-            if (check_runs_as_submitter(node, is_member) && share_with(node, directory) == share) {
-                nodes.push_back(node);
-            }
-        }
+    NL_TRY(const NodeReach reach, find_reach(context, options, info, own));
+    std::vector<SubmitterNode> others = all;
+    std::erase_if(others, [&](const SubmitterNode& node) {
+        return !is_member || node.id == own.id || !node.runs_members();
+    });
+    const bool is_pinned = !reach.pinned_by.empty() && !others.empty();
+    const std::string pinning = is_pinned ? fmt::format(
+                                                "{} keeps the job on {}, because {}",
+                                                reach.local_path,
+                                                own.name,
+                                                model::explain_pinning(reach.pinned_by)
+                                            )
+                                          : "";
+    std::vector<SubmitterNode> nodes = reach.nodes;
+    const Result<bool> is_narrowed = narrow_nodes(context, options, nodes);
+    if (!is_narrowed) {
+        return failure("{}{}{}", is_narrowed.error().message, is_pinned ? "; " : "", pinning);
     }
-    if (nodes.empty()) {
-        nodes.push_back(own);
-    }
-    NL_TRY(const bool is_narrowed, narrow_nodes(context, options, nodes));
-    HerePlacement out{.origin = own.id, .node_pool = nodes.front().node_pool};
-    std::vector<std::string> ids;
+    const bool runs_anywhere = !reach.rule.is_null();
+    HerePlacement out{
+        .origin = own.id,
+        .node_pool = nodes.front().node_pool,
+        .has_proofs = std::ranges::all_of(nodes, &SubmitterNode::has_proofs),
+        .proof = reach.proof,
+        // Older servers reject labels.
+        .pinned_by = std::string(is_pinned && own.has_item_options ? reach.pinned_by : ""),
+        .pinning = pinning
+    };
     for (const SubmitterNode& node : nodes) {
         NL_TRY_VOID(check_runs_as_submitter(node, is_member));
-        ids.push_back(node.id);
+        out.node_ids.push_back(node.id);
         out.node_pool = node.node_pool == out.node_pool ? out.node_pool : "all";
         if (!node.unenforced.empty() && !options.is_quiet) {
             context.ui().warn(fmt::format(
@@ -229,10 +309,11 @@ Result<HerePlacement> place_here(const Context& context, Api& api, const HereOpt
     if (!is_member && !options.is_quiet) {
         context.ui().warn("Without access control, local users can read this job's environment.");
     }
+    // With a proof, the job's own pool is enough to keep it in a partition.
+    const bool follows_rule =
+        runs_anywhere && (reach.proof.empty() ? !*is_narrowed : options.excluded_nodes.empty());
     out.constraints.push_back(
-        runs_anywhere && !is_narrowed
-            ? any_of_constraint(std::string("attr.") + model::kSharesAttribute, {share})
-            : any_of_constraint("node.unique.id", ids)
+        follows_rule ? reach.rule : any_of_constraint("node.unique.id", out.node_ids)
     );
     if (runs_anywhere && options.needs_new_nodes()) {
         out.constraints.push_back(
@@ -254,6 +335,7 @@ Result<HerePlacement> place_here(const Context& context, Api& api, const HereOpt
         );
     }
     out.limits = with_default_limits(context, given, nodes, is_member);
+    out.warning = is_pinned ? idle_node_warning(options, out, own, others) : "";
     return out;
 }
 
@@ -262,14 +344,16 @@ void warn_of_unreachable_parallelism(const Context& context, Api& api, const mod
         return;
     }
     const bool is_by_id = job.constraints.front().l_target == "${node.unique.id}";
+    const bool is_by_proof = job.constraints.front().l_target.contains(model::kProofsAttribute);
     const std::string& allowed = job.constraints.front().r_target;
     const model::SubmitterInfo info =
         for_display(decode_response<model::SubmitterInfo>(api.get_for_display({"submitter"})));
     const bool is_member = !info.namespace_.empty();
     std::vector<SubmitterNode> nodes;
     for (const SubmitterNode& node : info.nodes) {
-        const bool is_allowed =
-            is_by_id ? allowed.contains(node.id) : share_with(node, allowed) == allowed;
+        const bool is_allowed = is_by_id      ? allowed.contains(node.id)
+                                : is_by_proof ? node.has_proofs
+                                              : share_with(node, allowed) == allowed;
         if (is_allowed && check_runs_as_submitter(node, is_member)) {
             nodes.push_back(node);
         }

@@ -15,9 +15,22 @@ struct HerePlacement {
     /// The first one selects the nodes.
     Value::List constraints{};
     ItemLimits limits{};
+    /// The nodes that the constraints allow today.
+    std::vector<std::string> node_ids{};
+    /// All of them support the options of model::kProofsAttribute.
+    bool has_proofs{};
+    /// The file that write_proof() must create before the job is registered, or "".
+    std::string proof{};
+    /// If the team has other machines but the job stays on this one: the value for
+    /// model::kPinnedLabel, and a clause with the cause and the remedy.
+    std::string pinned_by{};
+    std::string pinning{};
+    /// Set if such a job has to wait although another machine has room.
+    std::string warning{};
 };
 
 /// Fails if the job cannot run as this user. It warns of what the nodes do not enforce or protect.
+/// It changes nothing.
 Result<HerePlacement> place_here(const Context& context, Api& api, const HereOptions& options);
 
 /// Warns if the command's -max-parallel exceeds what the nodes of the job can run at once.

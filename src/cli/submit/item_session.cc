@@ -1,15 +1,15 @@
 #include "cli/submit/item_session.h"
 
 #include "base/shell_quote.h"
-#include "cli/alloc/exec_session.h"
 #include "cli/follow/task_log.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/wait.h"
 #include "cli/submit/item_watcher.h"
+#include "cli/submit/lasting_session.h"
 #include "cli/submit/stop_on_interrupt.h"
 #include "cli/submit/submitted_job.h"
 #include "cli/submit/submitter_environment.h"
 #include "model/allocation/alloc_list_stub.h"
-#include "model/runs/submitter_notes.h"
 
 #include <filesystem>
 
@@ -19,6 +19,14 @@ namespace {
 constexpr std::int64_t kSessionLogBytes = 2000;
 /// The node gives a command 30 seconds after its session has ended.
 constexpr Duration kSessionEndTimeout = seconds(45);
+/// How often a session moves on from a node that lacks the job's directory.
+constexpr int kSessionAttemptsMax = 20;
+
+struct SessionMode {
+    bool wants_terminal{};
+    bool outlasts_connection{};
+    std::function<void()> on_start{};
+};
 
 /// Returns the allocation whose task has started, or "" if the job has ended first.
 Result<std::string> wait_for_session_task(Api& api, ItemWatcher& watcher, const std::string& id) {
@@ -57,37 +65,46 @@ Result<bool> wait_for_session_end(const Context& context, ItemWatcher& watcher) 
 }
 
 Result<int> follow_session(
-    const Context& context, Api& api, const Value& job, bool wants_terminal
+    const Context& context, Api& api, const Value& job, const SessionMode& mode
 ) {
     const std::string id = Doc(job)["ID"].text();
     ItemWatcher watcher(context, api, id, [&](const std::string& line) {
         context.env().err(line + "\n");
     });
-    NL_TRY(const std::string alloc, wait_for_session_task(api, watcher, id));
-    if (!alloc.empty()) {
-        const Query query{
-            {"task", "run"},
-            {"tty", wants_terminal ? "true" : "false"},
-            {"command", fmt::format("[\"{}\"]", model::kAttachCommand)},
-            {"namespace", api.settings().namespace_}
-        };
-        const Result<int> attached = run_exec_session(
-            context,
-            system_terminal(),
-            api_path({"client", "allocation", alloc, "exec"}),
-            query,
-            {.interactive = true, .tty = wants_terminal, .escape = '\0'}
-        );
-        // Whatever the command exits with, some of its input or output may be missing.
-        NL_TRY_VOID_OR(attached, "The connection to {} has ended, and the job ends with it", id);
+    for (int attempt = 1; attempt <= kSessionAttemptsMax; ++attempt) {
+        NL_TRY(const std::string alloc, wait_for_session_task(api, watcher, id));
+        if (alloc.empty()) {
+            break;
+        }
+        if (attempt == 1) {
+            mode.on_start();
+        }
+        SessionLink link(context, api, alloc);
+        if (mode.outlasts_connection) {
+            NL_TRY_VOID_OR(link.follow_to_end(), "{}", id);
+        } else {
+            // Whatever the command exits with, some of its input or output may be missing.
+            NL_TRY_VOID_OR(
+                link.attach(mode.wants_terminal),
+                "The connection to {} has ended, and the job ends with it",
+                id
+            );
+        }
+        if (attempt < kSessionAttemptsMax && link.can_start_again()) {
+            continue;
+        }
         NL_TRY(const bool has_ended, wait_for_session_end(context, watcher));
-        // Only the node writes there, such as of processes that it has killed.
-        context.env().err(log_tail_for_display(api, {alloc, "run", "stderr"}, kSessionLogBytes));
+        if (!mode.outlasts_connection) {
+            // Only the node writes there, such as of processes that it has killed.
+            context.env().err(log_tail_for_display(api, {alloc, "run", "stderr"}, kSessionLogBytes)
+            );
+        }
         if (!has_ended) {
             return failure(
                 "{} was interrupted, and its session cannot continue: start it again", id
             );
         }
+        break;
     }
     NL_TRY(const SubmittedJob submitted, submitted_job_of(job));
     return exit_code_of_session(context, api, submitted);
@@ -131,8 +148,13 @@ Result<int> run_job_shell(Context& context) {
 }  // namespace
 
 Result<int> run_item_session(
-    const Context& context, Api& api, HereRequest request, bool wants_terminal
+    const Context& context,
+    Api& api,
+    HereRequest request,
+    bool wants_terminal,
+    const std::function<void(std::int64_t)>& on_start
 ) {
+    const bool outlasts_connection = request.outlasts_session;
     const Value job = request.job;
     const std::string id = Doc(job)["ID"].text();
     StopOnInterrupt interrupt(true);
@@ -145,12 +167,25 @@ Result<int> run_item_session(
     if (!reply.warnings.empty()) {
         context.ui().warn(reply.warnings);
     }
-    const Result<int> code = follow_session(context, api, job, wants_terminal);
+    std::optional<JobGuard> guard;
+    if (outlasts_connection) {
+        guard.emplace(context, reply.number);
+    }
+    const auto announce = [&] {
+        if (on_start) {
+            on_start(reply.number);
+        }
+    };
+    const Result<int> code =
+        follow_session(context, api, job, {wants_terminal, outlasts_connection, announce});
     if (code) {
         return code;
     }
     // If this fails, the node ends the job, because no session arrives or remains.
-    const Result<Value> stopped = api.remove({"job", id});
+    // A job that outlasts its session would run on for minutes, so the servers get time to return.
+    const auto stop = [&] { return api.remove({"job", id}); };
+    const Result<Value> stopped =
+        outlasts_connection ? retry_for(context.env(), kFailoverTimeout, stop) : stop();
     if (code.error().code == ErrorCode::ResourceExhausted && stopped) {
         const std::string& message = code.error().message;
         context.error(

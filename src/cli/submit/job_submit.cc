@@ -12,6 +12,7 @@
 #include "cli/submit/here_placement.h"
 #include "cli/submit/item_session.h"
 #include "cli/submit/output_files.h"
+#include "cli/submit/shared_directories.h"
 #include "cli/submit/stop_on_interrupt.h"
 #include "cli/submit/submission.h"
 #include "cli/submit/submitted_files.h"
@@ -398,6 +399,7 @@ Result<int> submit_here(
     NL_TRY(options.files, read_output_flags(context, files));
     NL_TRY(HereRequest here, prepare_here_job(context, api, options));
     warn_of_ignored_environment(context, added);
+    NL_TRY_VOID(write_proof(here.proof));
     return register_submitted_job(context, api, std::move(here.job), ".", std::move(here.request));
 }
 
