@@ -23,6 +23,16 @@ Result<void> link_slurm_command(const Machine& machine, std::string_view command
     );
 }
 
+/// The others work without these two, whose names a lab's own scripts may have.
+bool is_optional_command(std::string_view command) {
+    return command == "salloc" || command == "seff";
+}
+
+bool is_taken_by_other(const Machine& machine, std::string_view command) {
+    const std::string path = slurm_link(command);
+    return machine.has(path) && !links_to_program(machine, path);
+}
+
 }  // namespace
 
 Result<void> check_slurm_names(const Machine& machine, std::string_view search_path) {
@@ -33,7 +43,7 @@ Result<void> check_slurm_names(const Machine& machine, std::string_view search_p
     for (const std::string_view directory : strings::split(directories, ":")) {
         for (const std::string_view command : slurm::kCommands) {
             const std::string path = fmt::format("{}/{}", directory, command);
-            if (directory.starts_with('/') && machine.has(path) &&
+            if (directory.starts_with('/') && !is_optional_command(command) && machine.has(path) &&
                 !links_to_program(machine, path)) {
                 return failure(
                     "-slurm would replace or hide {}, so nothing was changed: remove Slurm first, "
@@ -49,7 +59,9 @@ Result<void> check_slurm_names(const Machine& machine, std::string_view search_p
 
 Result<void> install_slurm_links(const Machine& machine) {
     for (const std::string_view command : slurm::kCommands) {
-        NL_TRY_VOID(link_slurm_command(machine, command));
+        if (!is_optional_command(command) || !is_taken_by_other(machine, command)) {
+            NL_TRY_VOID(link_slurm_command(machine, command));
+        }
     }
     return {};
 }
@@ -64,8 +76,11 @@ Result<void> remove_slurm_links(const Machine& machine) {
 }
 
 Result<void> update_slurm_links(const Machine& machine) {
+    const bool is_installed = links_to_program(machine, slurm_link("sbatch"));
     for (const std::string_view command : slurm::kCommands) {
-        if (links_to_program(machine, slurm_link(command))) {
+        const bool is_missing =
+            is_installed && is_optional_command(command) && !machine.has(slurm_link(command));
+        if (is_missing || links_to_program(machine, slurm_link(command))) {
             NL_TRY_VOID(link_slurm_command(machine, command));
         }
     }

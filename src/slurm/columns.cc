@@ -83,6 +83,25 @@ std::string Layout::print(std::vector<std::vector<std::string>> rows, bool has_h
     return lines.empty() ? "" : fmt::format("{}\n", fmt::join(lines, "\n"));
 }
 
+std::vector<FieldSupport> classify_fields(
+    const std::vector<FieldName>& fields, std::string_view refused
+) {
+    std::vector<FieldSupport> out;
+    for (const FieldName& field : fields) {
+        const Support support = field.constant == nullptr ? Support::Applied : Support::Accepted;
+        if (field.letter != '\0') {
+            out.push_back({std::string{'%', field.letter}, support});
+        }
+        if (!field.name.empty()) {
+            out.push_back({std::string(field.name), support});
+        }
+    }
+    for (const std::string_view name : strings::split(refused, " ")) {
+        out.push_back({std::string(name), Support::Refused});
+    }
+    return out;
+}
+
 Result<Layout> read_layout(
     const Options& options, std::string_view otherwise, const std::vector<FieldName>& fields
 ) {

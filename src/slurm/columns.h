@@ -1,6 +1,7 @@
 #pragma once
 // The formats of squeue and sinfo, such as "%.18i %j" and "JobID:10,Name".
 
+#include "slurm/option_table.h"
 #include "slurm/options.h"
 
 #include <string>
@@ -16,7 +17,20 @@ struct FieldName {
     char letter{};
     std::string_view name{};
     std::string_view header{};
+    /// The value of a field that has no meaning here, or null.
+    const char* constant{};
 };
+
+/// A format field as the help and the manual list it.
+struct FieldSupport {
+    std::string name{};
+    Support support{};
+};
+
+/// Lists the letters and the names of `fields`, and the words of `refused`.
+std::vector<FieldSupport> classify_fields(
+    const std::vector<FieldName>& fields, std::string_view refused
+);
 
 struct Column {
     /// The field's place in the list of names.

@@ -56,6 +56,7 @@ bool matches_job(const JobFilter& filter, const Job& job) {
     return (allows(filter.users, job.user) || allows(filter.users, job.uid)) &&
            allows(filter.names, job.name()) && allows(filter.partitions, job.partition) &&
            allows(filter.accounts, job.labels.text("account")) &&
+           allows(filter.qos, job.labels.text("qos")) &&
            (filter.until == 0 || job.submit_time <= filter.until);
 }
 
@@ -116,6 +117,12 @@ std::int64_t JobRow::elapsed() const {
     return item->start == 0 ? 0 : std::max<std::int64_t>(until - item->start, 0);
 }
 
+std::int64_t JobRow::expected_start() const {
+    // The estimate is for the next item, and one in the past has turned out wrong.
+    const bool is_next = item->state == State::Pending && (!job->is_array || !folded.empty());
+    return is_next && job->expected_start > clock->now ? job->expected_start : item->start;
+}
+
 std::int64_t JobRow::expected_end() const {
     if (has_ended(item->state)) {
         return item->end;
@@ -155,10 +162,11 @@ Result<JobFilter> read_filter(const Options& options, const std::string& user) {
         .names = split_list(options.text("name")),
         .partitions = split_list(options.text("partition")),
         .accounts = split_list(options.text("account", options.text("accounts"))),
+        .qos = split_list(options.text("qos")),
     };
     NL_TRY_OR(out.nodes, expand_host_list(options.text("nodelist")), "--nodelist");
     // An unset variable in a script must not make scancel select everything.
-    for (const char* name : {"user", "name", "partition", "account", "nodelist"}) {
+    for (const char* name : {"user", "name", "partition", "account", "qos", "nodelist"}) {
         if (options.has(name) && split_list(options.text(name)).empty()) {
             return failure("the option --{} needs a value", name);
         }
@@ -199,6 +207,28 @@ std::vector<JobRow> select_rows(
         }
     }
     return out;
+}
+
+std::string pending_reason(std::string_view waits_for, std::string_view pinned_by) {
+    if (!pinned_by.empty()) {
+        return pinned_by == "program" ? "ProgramNotShared" : "DirectoryNotShared";
+    }
+    // The queue's phrases are a released interface, so older servers have them too.
+    constexpr std::array<std::pair<std::string_view, std::string_view>, 7> kReasons{{
+        {"room that is kept for the service", "ReservedForService"},
+        {"its namespace's quota", "AssociationResourceLimit"},
+        {"capacity that is reserved", "Priority"},
+        {"its turn", "Priority"},
+        {"a suitable node", "ReqNodeNotAvail"},
+        {"a node that has its directory", "NodeLacksDirectoryOrAccount"},
+        {"the end of its pause", "JobHeldUser"},
+    }};
+    for (const auto& [phrase, reason] : kReasons) {
+        if (waits_for.starts_with(phrase)) {
+            return std::string(reason);
+        }
+    }
+    return "Resources";
 }
 
 int exit_code_of(const Job& job) {

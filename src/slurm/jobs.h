@@ -44,6 +44,7 @@ struct Item {
     std::int64_t signal{};
     std::int64_t restarts{};
     std::int64_t peak_memory_bytes{};
+    std::int64_t cpu_time_ms{};
     std::string node{};
     std::string allocation{};
 };
@@ -68,6 +69,8 @@ struct Job {
     std::int64_t array_limit{};
     /// Why items are pending, in Slurm's word.
     std::string reason{};
+    /// When the queue expects them to start, or 0.
+    std::int64_t expected_start{};
     /// Another member's job has only totals, as one item that runs or waits.
     bool is_foreign{};
     std::vector<Item> items{};
@@ -90,6 +93,8 @@ struct JobRow {
     std::string array_index() const;
     std::string reason() const;
     std::int64_t elapsed() const;
+    /// Returns when the item has started or is expected to, or 0.
+    std::int64_t expected_start() const;
     /// Returns when the item has ended or must end, or 0.
     std::int64_t expected_end() const;
     /// `stream` is "output" or "error".
@@ -104,6 +109,7 @@ struct JobFilter {
     std::vector<std::string> names{};
     std::vector<std::string> partitions{};
     std::vector<std::string> accounts{};
+    std::vector<std::string> qos{};
     std::vector<std::string> nodes{};
     std::optional<std::vector<State>> states{};
     /// Items that ended before `since`, or were submitted after `until`, are left out.
@@ -118,6 +124,10 @@ Result<JobFilter> read_filter(const Options& options, const std::string& user);
 std::vector<JobRow> select_rows(
     const std::vector<Job>& jobs, const JobFilter& filter, const LocalClock& clock, bool folds
 );
+
+/// Returns Slurm's word, or one in its style, for what the queue says that a job waits for.
+/// `pinned_by` is as in the queue's rows.
+std::string pending_reason(std::string_view waits_for, std::string_view pinned_by);
 
 /// Returns what `sbatch --wait` exits with after the job has ended.
 int exit_code_of(const Job& job);

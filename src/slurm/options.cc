@@ -1,95 +1,38 @@
 #include "slurm/options.h"
 
 #include "base/failure.h"
+#include "base/letters.h"
 #include "base/strings.h"
+#include "slurm/option_table.h"
 
 #include <algorithm>
 
 namespace nl::slurm {
 namespace {
 
-// Each entry is [LETTER:]NAME[/ALIAS], followed by = if the option needs a value, by + if its
-// values also accumulate, or by ? if it may have one.
-constexpr std::string_view kJobOptions =
-    "A:account= b:begin= D:chdir/workdir= comment= C:constraint= contiguous cpus-per-gpu= "
-    "c:cpus-per-task= d:dependency= e:error= x:exclude= exclusive? export= G:gpus= gpus-per-node= "
-    "gpus-per-task= gres= h:help/usage H:hold J:job-name= mail-type= mail-user= mem= mem-per-cpu= "
-    "mem-per-gpu= mincpus= nice? k:no-kill w:nodelist= N:nodes= n:ntasks= "
-    "ntasks-per-node/tasks-per-node= open-mode= o:output= s:oversubscribe p:partition= prefer= "
-    "q:qos= Q:quiet signal= t:time= time-min= V:version wckey=";
-
-constexpr std::array<std::string_view, kCommands.size()> kOptionsOfCommands{
-    "a:array= ignore-pbs i:input= kill-on-invalid-dep= no-requeue parsable requeue test-only "
-    "W:wait "
-    "wait-all-nodes= wrap=",
-    "cpu-bind/cpu_bind= exact K:kill-on-bad-exit? l:label mpi= O:overcommit overlap pty "
-    "u:unbuffered",
-    "A:account+ a:all r:array o:format= O:Format= help/usage j:jobs/job+ l:long me n:name+ "
-    "h:noheader w:nodelist+ p:partition+ t:states+ u:user/users+ V:version",
-    "A:accounts+ X:allocations a:allusers b:brief M:clusters= delimiter= E:endtime= "
-    "o:format/fields+ h:help/usage j:jobs+ name+ n:noheader p:parsable P:parsable2 "
-    "r:partition+ S:starttime= s:state+ units= u:user/uid+ V:version",
-    "A:account= b:batch f:full help/usage me n:name/jobname= w:nodelist= p:partition= Q:quiet "
-    "s:signal= t:state= u:user= V:version",
-    "a:all o:format= O:Format= help/usage l:long N:Node h:noheader n:nodes+ p:partition+ "
-    "s:summarize V:version",
-    "h:help/usage o:oneliner V:version",
-};
-
-/// Each entry is the part of a variable's name after SBATCH_, and its option.
+/// Each entry is the part of a variable's name after SBATCH_ or SALLOC_, and its option.
 constexpr std::string_view kOptionVariables =
-    "ACCOUNT:account ARRAY_INX:array CONSTRAINT:constraint CPUS_PER_GPU:cpus-per-gpu ERROR:error "
-    "EXCLUSIVE:exclusive EXPORT:export GPUS:gpus GPUS_PER_NODE:gpus-per-node "
-    "GPUS_PER_TASK:gpus-per-task GRES:gres INPUT:input JOB_NAME:job-name MEM_PER_CPU:mem-per-cpu "
-    "MEM_PER_GPU:mem-per-gpu MEM_PER_NODE:mem NO_REQUEUE:no-requeue OPEN_MODE:open-mode "
-    "OUTPUT:output PARTITION:partition QOS:qos REQUEUE:requeue SIGNAL:signal TIMELIMIT:time "
-    "WAIT:wait WCKEY:wckey";
-/// Slurm reads these too, so they must not be ignored.
+    "ACCOUNT:account ARRAY_INX:array CLUSTERS:clusters CONSTRAINT:constraint "
+    "CPUS_PER_GPU:cpus-per-gpu ERROR:error EXCLUSIVE:exclusive EXPORT:export GPU_BIND:gpu-bind "
+    "GPUS:gpus GPUS_PER_NODE:gpus-per-node GPUS_PER_TASK:gpus-per-task GRES:gres INPUT:input "
+    "JOB_NAME:job-name MEM_PER_CPU:mem-per-cpu MEM_PER_GPU:mem-per-gpu MEM_PER_NODE:mem "
+    "NO_REQUEUE:no-requeue OPEN_MODE:open-mode OUTPUT:output OVERCOMMIT:overcommit "
+    "PARTITION:partition QOS:qos REQUEUE:requeue SIGNAL:signal TIMELIMIT:time WAIT:wait "
+    "WCKEY:wckey";
+/// These stand for refused options, so they must not be ignored.
 constexpr std::string_view kUnsupportedVariables =
-    "ACCTG_FREQ BATCH CLUSTERS CONTAINER CORE_SPEC DISTRIBUTION GET_USER_ENV GPU_BIND GPU_FREQ "
-    "GRES_FLAGS HINT MEM_BIND NETWORK OVERCOMMIT PROFILE RESERVATION THREAD_SPEC THREADS_PER_CORE";
+    "BATCH CONTAINER CORE_SPEC GPU_FREQ RESERVATION THREAD_SPEC";
 
 constexpr std::array<std::string_view, 3> kMemoryOptions{"mem", "mem-per-cpu", "mem-per-gpu"};
 
-struct OptionSpec {
-    char letter{};
-    std::string_view name{};
-    std::string_view alias{};
-    /// One of = + ?, or 0.
-    char value{};
-
-    bool needs_value() const { return value == '=' || value == '+'; }
-};
-
 bool runs_a_program(std::string_view command) {
-    return command == "sbatch" || command == "srun";
-}
-
-std::vector<OptionSpec> specs_of(std::string_view command) {
-    const auto place = std::ranges::find(kCommands, command) - kCommands.begin();
-    auto entries = strings::split(kOptionsOfCommands.at(static_cast<std::size_t>(place)), " ");
-    if (runs_a_program(command)) {
-        std::ranges::copy(strings::split(kJobOptions, " "), std::back_inserter(entries));
-    }
-    std::vector<OptionSpec> out;
-    for (const std::string_view entry : entries) {
-        const bool has_letter = entry[1] == ':';
-        const std::string_view bare = strings::trim_right(entry, "=+?");
-        const auto names = strings::split(bare.substr(has_letter ? 2 : 0), "/");
-        out.push_back(
-            {has_letter ? entry[0] : '\0',
-             names.front(),
-             names.back(),
-             bare == entry ? '\0' : entry.back()}
-        );
-    }
-    return out;
+    return command == "sbatch" || command == "srun" || command == "salloc";
 }
 
 class OptionParser {
 public:
     OptionParser(std::string_view command, std::span<const std::string> words)
-        : command_(command), specs_(specs_of(command)), words_(words) {}
+        : command_(command), specs_(option_specs(command)), words_(words) {}
 
     Result<Options> parse() {
         for (bool has_ended = false; !words_.empty();) {
@@ -131,6 +74,9 @@ private:
                 found.push_back(spec);
             }
         }
+        if (!std::ranges::all_of(found, &OptionSpec::yields)) {
+            std::erase_if(found, [](const OptionSpec& spec) { return spec.yields; });
+        }
         if (found.size() > 1) {
             return failure(
                 "the option --{} could be --{} or --{}", name, found[0].name, found[1].name
@@ -157,12 +103,15 @@ private:
             if (spec->value != '\0') {
                 return store(*spec, letters.substr(1), letters.size() > 1);
             }
-            out_.set(spec->name, "");
+            NL_TRY_VOID(store(*spec, "", false));
         }
         return {};
     }
 
     Result<void> store(const OptionSpec& spec, std::string_view value, bool is_attached) {
+        if (spec.support == Support::Refused) {
+            return failure("the option --{} is not supported: see {} --help", spec.name, command_);
+        }
         if (spec.needs_value() && !is_attached) {
             if (words_.empty()) {
                 return failure("the option --{} needs a value", spec.name);
@@ -226,20 +175,26 @@ Result<Options> parse_directives(std::string_view script) {
     if (out.has("wrap")) {
         return failure("--wrap replaces the script, so it cannot be in an #SBATCH line");
     }
+    for (const auto& entry : out.values) {
+        out.directives.insert(entry.first);
+    }
     return out;
 }
 
-Result<Options> options_of_variables(const StringMap& variables) {
+Result<Options> options_of_variables(std::string_view command, const StringMap& variables) {
+    const std::string prefix = upper_case(command) + "_";
     for (const std::string_view name : strings::split(kUnsupportedVariables, " ")) {
-        if (variables.contains(fmt::format("SBATCH_{}", name))) {
-            return failure("the variable SBATCH_{} is not supported: unset it", name);
+        if (variables.contains(prefix + std::string(name))) {
+            return failure("the variable {}{} is not supported: unset it", prefix, name);
         }
     }
+    const std::vector<OptionSpec> specs = option_specs(command);
     Options out;
     for (const std::string_view entry : strings::split(kOptionVariables, " ")) {
         const auto parts = strings::split(entry, ":");
-        const auto found = variables.find(fmt::format("SBATCH_{}", parts[0]));
-        if (found != variables.end()) {
+        const auto found = variables.find(prefix + std::string(parts[0]));
+        if (found != variables.end() &&
+            std::ranges::count(specs, parts[1], &OptionSpec::name) > 0) {
             out.set(parts[1], found->second);
         }
     }
@@ -265,6 +220,26 @@ void override_options(Options& options, const Options& stronger) {
     }
 }
 
+/// `options` are the script's directives, if there are any.
+Result<Options> merged_options(
+    std::string_view command, Options options, const Options& given, const StringMap& variables
+) {
+    NL_TRY(Options inherited, options_of_variables(command, variables));
+    // As in Slurm, a variable gives way to another kind of memory option, even in a directive.
+    const auto is_written = [&](std::string_view name) {
+        return options.has(name) || given.has(name);
+    };
+    for (const std::string_view name : kMemoryOptions) {
+        if (!is_written(name) && std::ranges::any_of(kMemoryOptions, is_written)) {
+            inherited.values.erase(std::string(name));
+        }
+    }
+    override_options(options, inherited);
+    override_options(options, given);
+    options.arguments = given.arguments;
+    return options;
+}
+
 }  // namespace
 
 std::string Options::text(std::string_view name, std::string_view otherwise) const {
@@ -276,6 +251,7 @@ void Options::set(std::string_view name, std::string_view value) {
     if (name == "requeue") {
         values.erase("no-requeue");
     }
+    directives.erase(std::string(name));
     values[std::string(name)] = value;
 }
 
@@ -283,37 +259,16 @@ Result<Options> parse_options(std::string_view command, std::span<const std::str
     return OptionParser(command, words).parse();
 }
 
-std::string describe_options(std::string_view command) {
-    std::vector<OptionSpec> specs = specs_of(command);
-    std::ranges::sort(specs, {}, &OptionSpec::name);
-    std::string out;
-    for (const OptionSpec& spec : specs) {
-        const std::string letter = spec.letter == '\0' ? "" : fmt::format("-{},", spec.letter);
-        const char* const optional = spec.value == '?' ? "[=VALUE]" : "";
-        out += fmt::format(
-            "  {:3} --{}{}\n", letter, spec.name, spec.needs_value() ? "=VALUE" : optional
-        );
-    }
-    return out;
-}
-
 Result<Options> sbatch_options(
     const Options& given, const StringMap& variables, std::string_view script
 ) {
     NL_TRY_VOID(check_script(script));
-    NL_TRY(Options out, given.has("wrap") ? Options{} : parse_directives(script));
-    NL_TRY(Options inherited, options_of_variables(variables));
-    // As in Slurm, a variable gives way to another kind of memory option, even in a directive.
-    const auto is_written = [&](std::string_view name) { return out.has(name) || given.has(name); };
-    for (const std::string_view name : kMemoryOptions) {
-        if (!is_written(name) && std::ranges::any_of(kMemoryOptions, is_written)) {
-            inherited.values.erase(std::string(name));
-        }
-    }
-    override_options(out, inherited);
-    override_options(out, given);
-    out.arguments = given.arguments;
-    return out;
+    NL_TRY(Options written, given.has("wrap") ? Options{} : parse_directives(script));
+    return merged_options("sbatch", std::move(written), given, variables);
+}
+
+Result<Options> salloc_options(const Options& given, const StringMap& variables) {
+    return merged_options("salloc", {}, given, variables);
 }
 
 }  // namespace nl::slurm

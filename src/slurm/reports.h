@@ -1,8 +1,9 @@
 #pragma once
-// The output of squeue, sacct, sinfo and `scontrol show`.
+// The output of squeue, sacct, sinfo, seff and `scontrol show`.
 
+#include "slurm/columns.h"
 #include "slurm/jobs.h"
-#include "slurm/request.h"
+#include "slurm/placement.h"
 
 namespace nl::slurm {
 
@@ -29,9 +30,16 @@ Result<std::string> print_sacct(
     const std::vector<Job>& jobs,
     const LocalClock& clock
 );
-Result<std::string> print_sinfo(const Options& options, std::vector<Node> nodes);
+Result<std::string> print_sinfo(const Options& options, Cluster cluster, const LocalClock& clock);
+std::string print_seff(const JobRow& row);
+
+/// Return all of Slurm's format fields for these commands.
+std::vector<FieldSupport> squeue_fields();
+std::vector<FieldSupport> sacct_fields();
+std::vector<FieldSupport> sinfo_fields();
 
 std::string show_job(const JobRow& row, bool is_one_line);
+std::string show_node(const Node& node, const LocalClock& clock, bool is_one_line);
 std::string show_config();
 
 }  // namespace nl::slurm

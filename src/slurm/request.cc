@@ -5,6 +5,7 @@
 #include "base/strings.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace nl::slurm {
 namespace {
@@ -14,13 +15,13 @@ constexpr std::int64_t kCountMax = 1 << 20;
 
 /// Options that take only some values. An empty value is written as a hyphen.
 constexpr std::pair<std::string_view, std::string_view> kChoices[] = {
-    {"begin", "now"},
-    {"cpu-bind", "none no q quiet"},
+    {"begin", "now now+0"},
     {"exclusive", "-"},
     {"kill-on-bad-exit", "- 0 1"},
     {"kill-on-invalid-dep", "yes"},
     {"mpi", "none"},
     {"open-mode", "append truncate"},
+    {"propagate", "- all as core cpu data fsize memlock nofile nproc rss stack"},
     {"wait-all-nodes", "0 1"},
 };
 
@@ -32,7 +33,10 @@ Result<void> check_choices(const Options& options) {
             return failure("--{}={} is not supported", name, options.text(name));
         }
     }
-    return {};
+    if (options.has("licenses") && !options.directives.contains("licenses")) {
+        return failure("--licenses={}: this cluster has no licences", options.text("licenses"));
+    }
+    return check_cluster_option(options);
 }
 
 /// Returns 0 if the option is absent.
@@ -97,27 +101,96 @@ Result<void> add_gpus(std::string_view text, std::int64_t factor, Request& reque
     return {};
 }
 
-Result<void> read_gpus(Request& request) {
+Result<void> read_generic_resources(Request& request) {
     const Options& options = request.options;
-    const std::vector<std::string> resources = split_list(options.text("gres"));
-    for (const std::string& resource : resources) {
-        const auto parts = strings::split(resource, ":", 2);
-        if (lower_case(resource) == "none") {
+    bool has_gpus = false;
+    for (const std::string& entry : split_list(options.text("gres"))) {
+        const bool has_prefix = entry.starts_with("gres:") || entry.starts_with("gres/");
+        const auto parts =
+            strings::split(std::string_view(entry).substr(has_prefix ? 5 : 0), ":", 2);
+        if (lower_case(entry) == "none") {
             continue;
         }
-        if (parts[0] != "gpu" || resources.size() > 1) {
+        // Without its share of a GPU, a job would compute on the CPU.
+        const bool needs_gpu = parts[0] == "gpu" || parts[0] == "mps" || parts[0] == "shard";
+        if (!needs_gpu && options.directives.contains("gres")) {
+            request.foreign_resources.push_back(entry);
+            continue;
+        }
+        if (parts[0] != "gpu" || std::exchange(has_gpus, true)) {
             return failure(
                 "--gres={} is not supported, only one kind of gpu", options.text("gres")
             );
         }
         NL_TRY_VOID_OR(add_gpus(parts.size() == 2 ? parts[1] : "1", 1, request), "--gres");
     }
-    for (const std::string_view name : {"gpus", "gpus-per-node", "gpus-per-task"}) {
+    return {};
+}
+
+/// With a number of GPUs, these options determine the number of tasks, and the reverse.
+Result<void> divide_gpus_among_tasks(Request& request) {
+    const Options& options = request.options;
+    const bool has_tasks = options.has("ntasks") || options.has("ntasks-per-node");
+    NL_TRY(const std::int64_t sharing, count_of(options, "ntasks-per-gpu"));
+    if (sharing > 0) {
+        if (options.has("gpus-per-task") || (!has_tasks && request.gpus == 0)) {
+            return failure("--ntasks-per-gpu needs --ntasks or --gpus, and no --gpus-per-task");
+        }
+        request.tasks = has_tasks ? request.tasks : std::min(request.gpus * sharing, kCountMax);
+        request.gpus = std::max(request.gpus, (request.tasks + sharing - 1) / sharing);
+        request.binding.tasks_per_gpu = sharing;
+    } else if (options.has("gpus-per-task")) {
+        Request one;
+        NL_TRY_VOID_OR(add_gpus(options.text("gpus-per-task"), 1, one), "--gpus-per-task");
+        if (!has_tasks && options.has("gpus") && one.gpus > 0) {
+            request.tasks = std::max<std::int64_t>(request.gpus / one.gpus, 1);
+        }
+        NL_TRY_VOID(add_gpus(options.text("gpus-per-task"), request.tasks, request));
+        request.binding.per_task = one.gpus;
+    }
+    return {};
+}
+
+Result<void> read_gpu_binding(Request& request) {
+    const std::string given = request.options.text("gpu-bind");
+    const std::string text = strings::replace_all(given, "verbose,", "");
+    // All of a job's cards count as equally close to its cores.
+    if (text.empty() || text == "closest" || text == "verbose") {
+        return {};
+    }
+    const auto parts = strings::split(text, ":", 2);
+    const std::int64_t count = parse_number(parts.back()).value_or(0);
+    const bool has_count = count > 0 && count <= kCountMax;
+    GpuBinding out;
+    bool is_valid = text == "none";
+    if (parts[0] == "per_task" || parts[0] == "single") {
+        (parts[0] == "single" ? out.tasks_per_gpu : out.per_task) = count;
+        is_valid = has_count;
+    } else if (parts[0] == "map_gpu") {
+        for (const std::string& card : split_list(parts.back())) {
+            out.map.push_back(parse_number(card).value_or(-1));
+        }
+        is_valid = !out.map.empty() && std::ranges::min(out.map) >= 0;
+    }
+    if (!is_valid) {
+        return failure(
+            "--gpu-bind={} is not supported: use none, single:N, per_task:N or map_gpu:LIST", given
+        );
+    }
+    request.binding = std::move(out);
+    return {};
+}
+
+Result<void> read_gpus(Request& request) {
+    const Options& options = request.options;
+    NL_TRY_VOID(read_generic_resources(request));
+    for (const std::string_view name : {"gpus", "gpus-per-node"}) {
         if (options.has(name)) {
-            const std::int64_t factor = name == "gpus-per-task" ? request.tasks : 1;
-            NL_TRY_VOID_OR(add_gpus(options.text(name), factor, request), "--{}", name);
+            NL_TRY_VOID_OR(add_gpus(options.text(name), 1, request), "--{}", name);
         }
     }
+    NL_TRY_VOID(divide_gpus_among_tasks(request));
+    NL_TRY_VOID(read_gpu_binding(request));
     for (const char* name : {"cpus-per-gpu", "mem-per-gpu"}) {
         if (options.has(name) && request.gpus == 0) {
             return failure("--{} needs GPUs: add --gpus", name);
@@ -172,96 +245,6 @@ Result<void> read_schedule(Request& request) {
     return {};
 }
 
-/// Returns the name in lower case, with a space before and after each word.
-std::string words_of_model(std::string_view name) {
-    std::string out = " " + lower_case(name) + " ";
-    std::ranges::replace_if(out, [](char c) { return c == '-' || c == '_' || c == '/'; }, ' ');
-    return out;
-}
-
-/// Finds "NVIDIA A100-SXM4-40GB" for a100, but not "RTX A1000".
-std::string find_gpu_model(const std::string& wanted, const std::vector<Node>& nodes) {
-    for (const Node& node : nodes) {
-        for (const auto& [model, count] : node.gpus) {
-            if (!wanted.empty() && words_of_model(model).contains(words_of_model(wanted))) {
-                return model;
-            }
-        }
-    }
-    return "";
-}
-
-std::string foreign_options(const Request& request, const Placement& placement) {
-    const Options& options = request.options;
-    std::vector<std::string> names;
-    const std::vector<std::string> partitions = split_list(options.text("partition"));
-    if (!partitions.empty() && std::ranges::count(partitions, placement.partition) == 0) {
-        names.push_back("--partition=" + options.text("partition"));
-    }
-    for (const char* name :
-         {"account", "qos", "constraint", "prefer", "nice", "mail-type", "mail-user"}) {
-        if (options.has(name)) {
-            names.push_back(fmt::format("--{}={}", name, options.text(name)));
-        }
-    }
-    if (!request.gpu_model.empty() && placement.gpu_model.empty()) {
-        names.push_back("the GPU model " + request.gpu_model);
-    }
-    return names.empty()
-               ? ""
-               : fmt::format(
-                     "ignoring what this cluster does not have: {}", fmt::join(names, ", ")
-                 );
-}
-
-/// Removes the nodes that have less than `wanted`, and fails if none is left.
-Result<void> keep_nodes_with(
-    std::vector<Node>& nodes,
-    std::int64_t wanted,
-    const std::function<std::int64_t(const Node&)>& amount,
-    std::string_view unit,
-    std::string_view option
-) {
-    const std::int64_t most = amount(std::ranges::max(nodes, {}, amount));
-    if (most < wanted) {
-        return failure(
-            "no node can hold the job: it asks for {} {}, but at most {} are available: lower {}",
-            wanted,
-            unit,
-            most,
-            option
-        );
-    }
-    std::erase_if(nodes, [&](const Node& node) { return amount(node) < wanted; });
-    return {};
-}
-
-void add_option_variables(const Options& options, StringMap& out) {
-    for (const char* name :
-         {"cpus-per-task",
-          "cpus-per-gpu",
-          "ntasks-per-node",
-          "gpus",
-          "gpus-per-node",
-          "gpus-per-task"}) {
-        if (options.has(name)) {
-            out["SLURM_" + upper_case(strings::replace_all(name, "-", "_"))] = options.text(name);
-        }
-    }
-    for (const char* name : {"account", "qos", "dependency"}) {
-        if (options.has(name)) {
-            out["SLURM_JOB_" + upper_case(name)] = options.text(name);
-        }
-    }
-    for (const auto& [name, variable] :
-         {std::pair("mem-per-cpu", "SLURM_MEM_PER_CPU"),
-          std::pair("mem-per-gpu", "SLURM_MEM_PER_GPU")}) {
-        if (const auto size = parse_memory(options.text(name))) {
-            out[variable] = std::to_string(*size);
-        }
-    }
-}
-
 }  // namespace
 
 Result<Request> read_request(Options options) {
@@ -274,64 +257,18 @@ Result<Request> read_request(Options options) {
     return out;
 }
 
-std::int64_t Node::gpu_count(std::string_view model) const {
-    std::int64_t out = 0;
-    for (const auto& [own_model, count] : gpus) {
-        out += model.empty() || own_model == model ? count : 0;
-    }
-    return out;
-}
-
-std::string default_partition(const std::vector<Node>& nodes) {
-    const auto local = std::ranges::find_if(nodes, &Node::is_local);
-    if (local != nodes.end()) {
-        return local->partition;
-    }
-    return nodes.empty() ? "default" : nodes.front().partition;
-}
-
-std::string choose_partition(const Request& request, const std::vector<Node>& nodes) {
-    for (const std::string& name : split_list(request.options.text("partition"))) {
-        if (std::ranges::count(nodes, name, &Node::partition) > 0) {
-            return name;
-        }
-    }
-    const auto named = std::ranges::find_first_of(nodes, request.nodes, {}, &Node::name);
-    return named == nodes.end() ? default_partition(nodes) : named->partition;
-}
-
-Result<Placement> place(
-    const Request& request, const std::string& partition, const std::vector<Node>& nodes
-) {
-    std::vector<Node> left = nodes;
-    std::erase_if(left, [&](const Node& node) {
-        return node.partition != partition ||
-               std::ranges::count(request.excluded_nodes, node.name) > 0 ||
-               (!request.nodes.empty() && std::ranges::count(request.nodes, node.name) == 0);
+bool names_other_cluster(const Options& options) {
+    const std::vector<std::string> names = split_list(options.text("clusters", "all"));
+    return std::ranges::none_of(names, [](const std::string& name) {
+        return name == "all" || name == "-1" || name == kClusterName;
     });
-    if (left.empty()) {
-        return failure(
-            "no node in the partition {} satisfies --nodelist and --exclude: see sinfo", partition
-        );
+}
+
+Result<void> check_cluster_option(const Options& options) {
+    if (names_other_cluster(options) && !options.directives.contains("clusters")) {
+        return failure("--clusters: the only cluster is {}", kClusterName);
     }
-    Placement out{
-        partition, request.cpus, request.memory_mb, find_gpu_model(request.gpu_model, left)
-    };
-    const auto gpus = [&](const Node& node) { return node.gpu_count(out.gpu_model); };
-    NL_TRY_VOID(keep_nodes_with(left, request.gpus, gpus, "GPUs", "--gres or --gpus"));
-    // Where services leave no whole core, a job can still share one.
-    const auto cpus = [](const Node& node) { return std::max<std::int64_t>(node.cpus, 1); };
-    NL_TRY_VOID(keep_nodes_with(left, out.cpus, cpus, "cores", "--cpus-per-task or --ntasks"));
-    const std::int64_t memory_mb = out.memory_mb.value_or(0);
-    NL_TRY_VOID(keep_nodes_with(left, memory_mb, &Node::memory_mb, "MiB of memory", "--mem"));
-    // Only the largest node is certain to be full with these.
-    const Node& largest = *std::ranges::max_element(left, {}, cpus);
-    out.cpus = request.options.has("exclusive") ? cpus(largest) : out.cpus;
-    if (out.memory_mb == 0) {
-        out.memory_mb = largest.memory_mb;
-    }
-    out.warning = foreign_options(request, out);
-    return out;
+    return {};
 }
 
 StringMap exported_variables(const Options& options, const StringMap& own) {
@@ -354,83 +291,6 @@ StringMap exported_variables(const Options& options, const StringMap& own) {
         } else if (own.contains(entry)) {
             out[entry] = own.at(entry);
         }
-    }
-    return out;
-}
-
-StringMap request_variables(const Request& request, const Placement& placement) {
-    const Options& options = request.options;
-    StringMap out{
-        {"SLURM_CLUSTER_NAME", kClusterName},
-        {"SLURM_JOB_NAME", options.text("job-name")},
-        {"SLURM_JOB_PARTITION", placement.partition},
-        {"SLURM_TASKS_PER_NODE", std::to_string(request.tasks)},
-    };
-    out["SLURM_JOB_NUM_NODES"] = out["SLURM_NNODES"] = "1";
-    out["SLURM_NODEID"] = out["SLURM_PROCID"] = out["SLURM_LOCALID"] = out["SLURM_GTIDS"] = "0";
-    out["SLURM_CPUS_ON_NODE"] = out["SLURM_JOB_CPUS_PER_NODE"] = std::to_string(placement.cpus);
-    add_option_variables(options, out);
-    if (options.has("ntasks") || options.has("ntasks-per-node")) {
-        out["SLURM_NTASKS"] = out["SLURM_NPROCS"] = std::to_string(request.tasks);
-    }
-    if (lower_case(options.text("open-mode")) == "append") {
-        out["SLURM_OPEN_MODE"] = "a";
-    }
-    if (options.has("mem")) {
-        out["SLURM_MEM_PER_NODE"] = std::to_string(placement.memory_mb.value_or(0));
-    }
-    if (request.gpus > 0) {
-        out["SLURM_GPUS_ON_NODE"] = std::to_string(request.gpus);
-    }
-    if (request.array) {
-        out["SLURM_ARRAY_TASK_MIN"] = std::to_string(request.array->indexes.front());
-        out["SLURM_ARRAY_TASK_MAX"] = std::to_string(request.array->indexes.back());
-        out["SLURM_ARRAY_TASK_STEP"] = std::to_string(request.array->step());
-        out["SLURM_ARRAY_TASK_COUNT"] = std::to_string(request.array->indexes.size());
-    }
-    return out;
-}
-
-Result<Step> read_step(Options options, const StringMap& own) {
-    for (const char* name : {"dependency", "hold", "signal"}) {
-        if (options.has(name)) {
-            return failure("--{} is not supported inside a job", name);
-        }
-    }
-    const auto number_in = [&](const char* name) {
-        return own.contains(name) ? parse_number(own.at(name)).value_or(0) : 0;
-    };
-    // A terminal serves one task.
-    if (options.has("pty")) {
-        options.set("ntasks", "1");
-    }
-    if (number_in("SLURM_NTASKS") > 0 && !options.has("ntasks-per-node")) {
-        options.values.try_emplace("ntasks", own.at("SLURM_NTASKS"));
-    }
-    Step out{
-        .variables = exported_variables(options, own), .job_cpus = number_in("SLURM_CPUS_ON_NODE")
-    };
-    NL_TRY(out.request, read_request(std::move(options)));
-    const Request& request = out.request;
-    const std::tuple<std::int64_t, std::int64_t, const char*> amounts[] = {
-        {request.cpus, out.job_cpus, "cores"},
-        {request.gpus, number_in("SLURM_GPUS_ON_NODE"), "GPUs"},
-        {request.memory_mb.value_or(0), number_in("SLURM_MEM_PER_NODE"), "MiB of memory"}
-    };
-    for (const auto& [wanted, available, unit] : amounts) {
-        if (available > 0 && wanted > available) {
-            return failure("the step asks for {} {}, but its job has {}", wanted, unit, available);
-        }
-    }
-    for (const char* name :
-         {"SLURM_NTASKS", "SLURM_NPROCS", "SLURM_STEP_NUM_TASKS", "SLURM_STEP_TASKS_PER_NODE"}) {
-        out.variables[name] = std::to_string(request.tasks);
-    }
-    out.variables["SLURM_STEP_NUM_NODES"] = "1";
-    out.variables["SLURM_STEP_NODELIST"] =
-        own.contains("SLURMD_NODENAME") ? own.at("SLURMD_NODENAME") : "";
-    if (request.options.has("cpus-per-task")) {
-        out.variables["SLURM_CPUS_PER_TASK"] = request.options.text("cpus-per-task");
     }
     return out;
 }

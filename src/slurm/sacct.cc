@@ -13,6 +13,10 @@ namespace nl::slurm {
 namespace {
 
 constexpr const char* kAccountFormat = "JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode";
+/// It has those of Slurm's fields for --long that have a value here.
+constexpr const char* kLongAccountFormat =
+    "JobID,JobIDRaw,JobName,Partition,MaxRSS,NTasks,AllocCPUS,Elapsed,State,ExitCode,ReqMem,"
+    "ReqTRES,AllocTRES";
 constexpr std::string_view kSizeUnits = "KMGTP";
 
 struct Record : JobRow {
@@ -96,6 +100,7 @@ constexpr AccountField kAccountFields[] = {
     {"Reason", 22, [](Rec r) { return r.of_job(r.reason()); }},
     {"ReqCPUS", 8, cpu_count},
     {"ReqMem", 10, requested_memory},
+    {"ReqNodes", 8, [](Rec) { return std::string("1"); }},
     {"ReqTRES", 10, [](Rec r) { return r.of_job(r.resources()); }},
     {"Start", 19, [](Rec r) { return r.clock->format(r.item->start); }},
     {"State", 10, account_state},
@@ -104,19 +109,47 @@ constexpr AccountField kAccountFields[] = {
     {"TimelimitRaw",
      10,
      [](Rec r) { return unless_unlimited(r, std::to_string(r.job->time_limit / 60)); }},
+    {"TotalCPU", 10, [](Rec r) { return cpu_duration(r.item->cpu_time_ms); }},
     {"UID", 6, [](Rec r) { return r.of_job(r.job->uid); }},
     {"User", 9, [](Rec r) { return r.of_job(r.job->user); }},
     {"WCKey", 10, [](Rec r) { return r.label("wckey"); }},
     {"WorkDir", 20, [](Rec r) { return r.of_job(r.job->directory); }},
 };
 
+/// These are not measured or have no meaning here. Slurm also leaves such fields empty.
+constexpr std::string_view kEmptyAccountFields =
+    "AdminComment AssocID AveCPU AveCPUFreq AveDiskRead AveDiskWrite AvePages AveRSS AveVMSize "
+    "BlockID Constraints ConsumedEnergy ConsumedEnergyRaw Container DBIndex Flags Layout "
+    "MaxDiskRead MaxDiskReadNode MaxDiskReadTask MaxDiskWrite MaxDiskWriteNode MaxDiskWriteTask "
+    "MaxPages MaxPagesNode MaxPagesTask MaxRSSNode MaxRSSTask MaxVMSize MaxVMSizeNode "
+    "MaxVMSizeTask McsLabel MinCPU MinCPUNode MinCPUTask Priority QOSRAW ReqCPUFreq "
+    "ReqCPUFreqGov ReqCPUFreqMax ReqCPUFreqMin Reservation ReservationId Suspended "
+    "SystemComment SystemCPU TRESUsageInAve TRESUsageInMax TRESUsageInMaxNode "
+    "TRESUsageInMaxTask TRESUsageInMin TRESUsageInMinNode TRESUsageInMinTask TRESUsageInTot "
+    "TRESUsageOutAve TRESUsageOutMax TRESUsageOutMaxNode TRESUsageOutMaxTask TRESUsageOutMin "
+    "TRESUsageOutMinNode TRESUsageOutMinTask TRESUsageOutTot UserCPU WCKeyID";
+constexpr std::string_view kRefusedAccountFields =
+    "DerivedExitCode Eligible GID Group Reserved ResvCPU ResvCPURAW SubmitLine";
+
+/// The fields with a value come first, so that abbreviations select them.
+std::vector<AccountField> account_fields() {
+    constexpr std::int64_t kWidthMin = 10;
+    std::vector<AccountField> out(std::begin(kAccountFields), std::end(kAccountFields));
+    for (const std::string_view name : strings::split(kEmptyAccountFields, " ")) {
+        const std::int64_t width = std::max<std::int64_t>(std::ssize(name), kWidthMin);
+        out.push_back({name, width, [](Rec) { return std::string(); }});
+    }
+    return out;
+}
+
 Result<AccountField> parse_account_field(std::string_view entry) {
     const auto parts = strings::split(entry, "%", 2);
-    const auto* const found = std::ranges::find_if(kAccountFields, [&](const AccountField& field) {
+    const std::vector<AccountField> known = account_fields();
+    const auto found = std::ranges::find_if(known, [&](const AccountField& field) {
         return !parts[0].empty() && lower_case(field.name).starts_with(lower_case(parts[0]));
     });
     const auto width = parse_number(strings::trim_left(parts.back(), "-"));
-    if (found == std::end(kAccountFields) || (parts.size() == 2 && width.value_or(0) == 0)) {
+    if (found == known.end() || (parts.size() == 2 && width.value_or(0) == 0)) {
         return failure("the format field \"{}\" is unknown or not supported", entry);
     }
     AccountField out = *found;
@@ -192,10 +225,6 @@ Result<JobFilter> sacct_filter(
     if (!options.arguments.empty()) {
         return failure("\"{}\" is not an option: select jobs with --jobs", options.arguments[0]);
     }
-    const std::string cluster = options.text("clusters", "all");
-    if (cluster != "all" && cluster != "-1" && cluster != kClusterName) {
-        return failure("--clusters: the only cluster is {}", kClusterName);
-    }
     NL_TRY(JobFilter out, read_filter(options, user));
     if (out.states && std::ranges::count(*out.states, State::Running) > 0) {
         out.states->push_back(State::Completing);
@@ -215,7 +244,9 @@ Result<std::string> print_sacct(
     const std::vector<Job>& jobs,
     const LocalClock& clock
 ) {
-    const char* const format = options.has("brief") ? "JobID,State,ExitCode" : kAccountFormat;
+    const char* const format = options.has("brief")  ? "JobID,State,ExitCode"
+                               : options.has("long") ? kLongAccountFormat
+                                                     : kAccountFormat;
     std::vector<AccountField> fields;
     for (const std::string& entry : split_list(options.text("format", format))) {
         NL_TRY(const AccountField field, parse_account_field(entry));
@@ -233,6 +264,18 @@ Result<std::string> print_sacct(
         out += table.row(record);
         record.is_step = true;
         out += shows_batch_step(options, filter, row) ? table.row(record) : "";
+    }
+    return out;
+}
+
+std::vector<FieldSupport> sacct_fields() {
+    std::vector<FieldSupport> out;
+    for (const AccountField& field : account_fields()) {
+        const bool has_value = out.size() < std::size(kAccountFields);
+        out.push_back({std::string(field.name), has_value ? Support::Applied : Support::Accepted});
+    }
+    for (const std::string_view name : strings::split(kRefusedAccountFields, " ")) {
+        out.push_back({std::string(name), Support::Refused});
     }
     return out;
 }

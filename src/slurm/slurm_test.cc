@@ -2,6 +2,7 @@
 // and a line "====". NL_REWRITE=1 updates the outputs; review the diff afterwards.
 
 #include "base/testing/source_dir.h"
+#include "slurm/support.h"
 #include "slurm/testing/transcript.h"
 
 #include <gtest/gtest.h>
@@ -62,6 +63,96 @@ TEST(Slurm, WaitingReturnsTheHighestExitCode) {
     );
     EXPECT_EQ(code({{.state = State::Failed, .exit_code = 137, .signal = 9}}), 1);
     EXPECT_EQ(code({{.state = State::Completed}, {.state = State::Cancelled}}), 1);
+}
+
+TEST(Slurm, AModelMatchesAllItsVariantsInTheWholeCluster) {
+    Cluster cluster{
+        .nodes =
+            {
+                {.name = "a", .cpus = 4, .gpus = {{"nvidia/gpu/RTX 4090", 4}}},
+                {.name = "b", .cpus = 4, .gpus = {{"nvidia/gpu/A100-40GB", 2}}},
+                {.name = "c", .cpus = 4, .gpus = {{"nvidia/gpu/A100-80GB", 4}}},
+            }
+    };
+    const auto place_cards = [&](const std::string& gres) {
+        Options options;
+        options.set("gres", gres);
+        return place(read_request(options).value(), "", cluster);
+    };
+    EXPECT_EQ(place_cards("gpu:a100:2").value().gpus.at(0).models.size(), 2U);
+    const std::vector<std::string> larger{"nvidia/gpu/A100-80GB"};
+    EXPECT_EQ(place_cards("gpu:a100:4").value().gpus.at(0).models, larger);
+    cluster.nodes[1].is_usable = cluster.nodes[2].is_usable = false;
+    EXPECT_FALSE(place_cards("gpu:a100:1"));
+    EXPECT_TRUE(place_cards("gpu:h100:1").value().warning.contains("h100"));
+}
+
+TEST(Slurm, ADrainedNodeShowsItsReasonAndItsCards) {
+    const Node node{
+        .name = "a",
+        .is_draining = true,
+        .cpus = 4,
+        .memory_mb = 4096,
+        .gpus = {{"acme/gpu/X", 2}},
+        .used_gpus = {{"acme/gpu/X", 1}},
+        .used_cpus = 1,
+        .used_memory_mb = 100,
+        .reason = "new disk"
+    };
+    const std::string text = show_node(node, {}, true);
+    for (const char* part :
+         {"State=MIXED+DRAIN", "AllocTRES=cpu=1,mem=100M,gres/gpu=1", "Reason=new disk"}) {
+        EXPECT_TRUE(text.contains(part)) << text;
+    }
+}
+
+TEST(Slurm, OnlyRefusedOptionsAreRejectedAndEachByItsName) {
+    for (const std::string_view command : kCommands) {
+        for (const OptionSpec& spec : option_specs(command)) {
+            const std::vector<std::string> words{
+                fmt::format("--{}{}", spec.name, spec.needs_value() ? "=1" : "")
+            };
+            const Result<Options> parsed = parse_options(command, words);
+            EXPECT_EQ(parsed.has_value(), spec.support != Support::Refused) << words[0];
+            EXPECT_TRUE(
+                parsed ? parsed->has(spec.name) : parsed.error().message.contains(spec.name)
+            ) << command
+              << " " << words[0];
+        }
+    }
+}
+
+TEST(Slurm, OnlyRefusedFormatFieldsAreRejected) {
+    for (const char* command : {"squeue", "sacct", "sinfo"}) {
+        for (const FieldSupport& field : format_fields(command)) {
+            const bool is_named = field.name[0] != '%' && std::string_view(command) != "sacct";
+            const std::string output = testing::run_transcript(
+                fmt::format("{} -{} {}", command, is_named ? 'O' : 'o', field.name)
+            );
+            EXPECT_EQ(output.starts_with("error: "), field.support == Support::Refused)
+                << command << " " << field.name;
+        }
+    }
+}
+
+TEST(Slurm, TheManualListsEveryOptionAndField) {
+    const std::string path = source_dir() + "/docs/reference/slurm-options.md";
+    std::ostringstream file;
+    file << std::ifstream(path).rdbuf();
+    const std::string page = file.str();
+    const std::string wanted = page.substr(0, page.find("## sbatch\n")) + support_tables();
+    if (std::getenv("NL_REWRITE") != nullptr) {  // NOLINT(concurrency-mt-unsafe)
+        std::ofstream(path) << wanted;
+    } else {
+        EXPECT_EQ(page, wanted) << "run this test with NL_REWRITE=1";
+    }
+}
+
+TEST(Slurm, APendingJobHasTheReasonOfTheQueue) {
+    EXPECT_EQ(pending_reason("memory", ""), "Resources");
+    EXPECT_EQ(pending_reason("its namespace's quota", ""), "AssociationResourceLimit");
+    EXPECT_EQ(pending_reason("room that is kept for the service quota", ""), "ReservedForService");
+    EXPECT_EQ(pending_reason("CPU", "directory"), "DirectoryNotShared");
 }
 
 TEST(Slurm, HostListsKeepTheirZeros) {

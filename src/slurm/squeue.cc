@@ -12,6 +12,7 @@ namespace {
 
 constexpr const char* kQueueFormat = "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R";
 constexpr const char* kLongQueueFormat = "%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R";
+constexpr const char* kStartFormat = "%.18i %.9P %.8j %.8u %.2t %.19S %.6D %20Y %R";
 
 using Row = const JobRow&;
 
@@ -43,7 +44,8 @@ std::string gpus_text(Row row) {
 
 struct QueueField {
     FieldName name;
-    std::string (*value)(Row);
+    /// Null if the name has a constant.
+    std::string (*value)(Row){};
 };
 
 constexpr QueueField kQueueFields[] = {
@@ -72,7 +74,8 @@ constexpr QueueField kQueueFields[] = {
     {{'q', "qos", "QOS"}, [](Row r) { return label_or_null(r, "qos"); }},
     {{'r', "reason", "REASON"}, [](Row r) { return r.reason(); }},
     {{'R', "reasonlist", "NODELIST(REASON)"}, nodes_or_reason},
-    {{'S', "starttime", "START_TIME"}, [](Row r) { return r.clock->format(r.item->start, "N/A"); }},
+    {{'S', "starttime", "START_TIME"},
+     [](Row r) { return r.clock->format(r.expected_start(), "N/A"); }},
     {{'t', "statecompact", "ST"}, [](Row r) { return state_code(r.item->state); }},
     {{'T', "state", "STATE"}, [](Row r) { return state_name(r.item->state); }},
     {{'u', "username", "USER"}, [](Row r) { return r.job->user; }},
@@ -84,7 +87,80 @@ constexpr QueueField kQueueFields[] = {
     {{0, "stderr", "STDERR"}, [](Row r) { return r.file("error"); }},
     {{0, "stdout", "STDOUT"}, [](Row r) { return r.file("output"); }},
     {{0, "tres-alloc", "TRES_ALLOC"}, [](Row r) { return r.resources(); }},
+    {{0, "cluster", "CLUSTER"}, [](Row) { return std::string(kClusterName); }},
+    {{0, "cpus-per-task", "CPUS_PER_TASK"},
+     [](Row r) { return r.job->labels.text("cpus-per-task", "1"); }},
+    {{0, "exit_code", "EXIT_CODE"},
+     [](Row r) { return fmt::format("{}:{}", r.item->exit_code, r.item->signal); }},
+    {{0, "numtasks", "TASKS"}, [](Row r) { return r.job->labels.text("ntasks", "1"); }},
+    {{'d', "mintmpdisk", "MIN_TMP_DISK", "0"}},
+    {{'f', "feature", "FEATURES", "(null)"}},
+    {{'H', "sockets", "SOCKETS_PER_NODE", "*"}},
+    {{'I', "cores", "CORES_PER_SOCKET", "*"}},
+    {{'J', "threads", "THREADS_PER_CORE", "*"}},
+    {{'O', "contiguous", "CONTIGUOUS", "0"}},
+    {{'p', "priority", "PRIORITY", "N/A"}},
+    {{'Q', "prioritylong", "PRIORITY", "N/A"}},
+    {{'v', "reservation", "RESERVATION", "(null)"}},
+    {{'W', "licenses", "LICENSES", "(null)"}},
+    {{'X', "corespec", "CORE_SPEC", "N/A"}},
+    {{'y', "nice", "NICE", "0"}},
+    {{'Y', "schednodes", "SCHEDNODES", "(null)"}},
+    {{'z', "sct", "S:C:T", "*:*:*"}},
 };
+
+constexpr std::string_view kRefusedQueueFields =
+    "%G %all %g %h %n %s %x accruetime admin_comment allocnodes allocsid associd batchflag "
+    "boardspernode burstbuffer burstbufferstate clusterfeature container cpufreq cpus-per-tres "
+    "deadline delayboot derivedec eligibletime groupid groupname hetjobid hetjobidset "
+    "hetjoboffset lastschedeval maxcpus maxnodes mcslabel mem-per-tres mintime network nodes "
+    "ntperboard ntpercore ntpernode ntpersocket origin originraw oversubscribe pendingtime "
+    "preempttime prefer profile reboot reqnodes reqswitch requeue resizetime resvport "
+    "selectjobinfo siblingsactive siblingsactiveraw siblingsviable siblingsviableraw sperboard "
+    "stdin stepid stepname stepstate system_comment tres-bind tres-freq tres-per-job "
+    "tres-per-socket tres-per-step tres-per-task wait4switch";
+
+std::vector<FieldName> queue_field_names() {
+    std::vector<FieldName> out;
+    std::ranges::transform(kQueueFields, std::back_inserter(out), &QueueField::name);
+    return out;
+}
+
+std::string queue_value(const QueueField& field, Row row) {
+    return field.value != nullptr ? field.value(row) : std::string(field.name.constant);
+}
+
+/// Texts that begin with a digit are numbers or times, of which the longer one is the greater.
+std::pair<std::size_t, std::string> sort_key(const QueueField& field, Row row) {
+    const char letter = field.name.letter;
+    const std::string text = letter == 'i'   ? own_number(row)
+                             : letter == 'm' ? std::to_string(row.job->memory_mb)
+                             : letter == 't' || letter == 'T'
+                                 ? std::to_string(static_cast<int>(row.item->state))
+                                 : queue_value(field, row);
+    const bool is_number = !text.empty() && text[0] >= '0' && text[0] <= '9';
+    return {is_number ? text.size() : SIZE_MAX, text};
+}
+
+Result<void> sort_queue(const std::string& order, std::vector<JobRow>& rows) {
+    std::vector<std::string> entries = split_list(order);
+    // Each sort is stable, so the last one decides first.
+    std::ranges::reverse(entries);
+    for (const std::string& entry : entries) {
+        const std::string_view letter = strings::trim_left(entry, "+-");
+        const auto* const field = std::ranges::find_if(kQueueFields, [&](const QueueField& one) {
+            return letter.size() == 1 && one.name.letter == letter[0];
+        });
+        if (field == std::end(kQueueFields)) {
+            return failure("--sort: \"{}\" is not the letter of a supported field", entry);
+        }
+        std::ranges::stable_sort(rows, [&](Row a, Row b) {
+            return entry.starts_with('-') ? sort_key(*field, b) < sort_key(*field, a)
+                                          : sort_key(*field, a) < sort_key(*field, b);
+        });
+    }
+    return {};
+}
 
 std::string job_heading(Row row) {
     const std::string array =
@@ -104,7 +180,7 @@ Result<JobFilter> squeue_filter(
     }
     NL_TRY(JobFilter out, read_filter(options, user));
     if (!out.states) {
-        out.states = unfinished_states();
+        out.states = options.has("start") ? std::vector{State::Pending} : unfinished_states();
     }
     out.since = clock.now - kMinJobAge;
     return out;
@@ -116,24 +192,28 @@ Result<std::string> print_squeue(
     const std::vector<Job>& jobs,
     const LocalClock& clock
 ) {
-    std::vector<FieldName> names;
-    std::ranges::transform(kQueueFields, std::back_inserter(names), &QueueField::name);
-    NL_TRY(
-        const Layout layout,
-        read_layout(options, options.has("long") ? kLongQueueFormat : kQueueFormat, names)
-    );
+    const bool shows_start = options.has("start");
+    const char* const format = shows_start           ? kStartFormat
+                               : options.has("long") ? kLongQueueFormat
+                                                     : kQueueFormat;
+    NL_TRY(const Layout layout, read_layout(options, format, queue_field_names()));
     std::vector<JobRow> rows = select_rows(jobs, filter, clock, !options.has("array"));
     std::ranges::stable_sort(rows, {}, [](Row row) {
         return std::tie(row.job->partition, row.item->state, row.job->number);
     });
+    NL_TRY_VOID(sort_queue(options.text("sort", shows_start ? "S" : ""), rows));
     std::vector<std::vector<std::string>> values;
     for (Row row : rows) {
         values.emplace_back();
         for (const Column& column : layout.columns) {
-            values.back().push_back(kQueueFields[column.field].value(row));
+            values.back().push_back(queue_value(kQueueFields[column.field], row));
         }
     }
     return layout.print(std::move(values), !options.has("noheader"));
+}
+
+std::vector<FieldSupport> squeue_fields() {
+    return classify_fields(queue_field_names(), kRefusedQueueFields);
 }
 
 std::string show_job(Row row, bool is_one_line) {
@@ -165,7 +245,7 @@ std::string show_job(Row row, bool is_one_line) {
         "SubmitTime=" + row.clock->format(job.submit_time),
         fmt::format(
             "StartTime={} EndTime={}",
-            row.clock->format(item.start),
+            row.clock->format(row.expected_start()),
             row.clock->format(row.expected_end())
         ),
         "Partition=" + job.partition,

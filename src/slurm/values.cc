@@ -108,7 +108,7 @@ Result<Dependency::Kind> parse_dependency_kind(std::string_view name) {
     if (name == "afternotok") {
         return Dependency::Kind::Failure;
     }
-    return failure("\"{}\" is not supported: use afterok, afterany or afternotok", name);
+    return failure("\"{}\" is not supported: use afterok, afterany, afternotok or singleton", name);
 }
 
 Result<void> add_hosts(std::string_view host, std::vector<std::string>& hosts) {
@@ -160,8 +160,31 @@ std::optional<std::int64_t> parse_time_offset(std::string_view text) {
     return std::nullopt;
 }
 
-std::optional<std::int64_t> parse_date(std::string_view text) {
-    const std::vector<std::int64_t> parts = numbers_between(text, "-");
+/// Returns the year, the month and the day of YYYY-MM-DD, MM/DD[/YY], MM.DD[.YY] or MMDD[YY].
+std::vector<std::int64_t> numbers_of_date(std::string_view text, std::int64_t this_year) {
+    constexpr std::int64_t kCentury = 2000;
+    if (text.contains('-')) {
+        return numbers_between(text, "-");
+    }
+    std::string separated = strings::replace_all(text, ".", "/");
+    if (parse_number(text) && (text.size() == 4 || text.size() == 6)) {
+        for (std::size_t at = text.size() - 2; at > 0; at -= 2) {
+            separated.insert(at, "/");
+        }
+    }
+    const std::vector<std::int64_t> parts = numbers_between(separated, "/");
+    if (parts.size() < 2 || parts.size() > 3) {
+        return {};
+    }
+    const std::int64_t year = parts.size() == 2 ? this_year : parts[2];
+    return {year < 100 ? year + kCentury : year, parts[0], parts[1]};
+}
+
+std::optional<std::int64_t> parse_date(std::string_view text, std::int64_t today) {
+    if (text == "today" || text == "tomorrow") {
+        return text == "today" ? today : today + kDay;
+    }
+    const auto parts = numbers_of_date(text, calendar::from_seconds(today).year);
     if (parts.size() != 3 || parts[0] < 1970 || parts[0] > 2200 || parts[1] < 1 || parts[1] > 12) {
         return std::nullopt;
     }
@@ -175,15 +198,41 @@ std::optional<std::int64_t> parse_date(std::string_view text) {
 }
 
 std::optional<std::int64_t> parse_time_of_day(std::string_view text) {
-    std::vector<std::int64_t> parts = numbers_between(text, ":");
+    constexpr std::array<std::pair<std::string_view, std::int64_t>, 4> kNamedHours{
+        {{"midnight", 0}, {"noon", 12}, {"fika", 15}, {"teatime", 16}}
+    };
+    for (const auto& [name, hour] : kNamedHours) {
+        if (text == name) {
+            return hour * kHour;
+        }
+    }
+    const bool is_afternoon = text.ends_with("pm");
+    const bool has_half = is_afternoon || text.ends_with("am");
+    std::vector<std::int64_t> parts =
+        numbers_between(strings::trim(text.substr(0, text.size() - (has_half ? 2 : 0))), ":");
     if (parts.size() < 2 || parts.size() > 3) {
         return std::nullopt;
     }
     parts.resize(3);
-    if (parts[0] > 23 || parts[1] > 59 || parts[2] > 59) {
+    if (parts[0] > (has_half ? 12 : 23) || parts[1] > 59 || parts[2] > 59) {
         return std::nullopt;
     }
-    return parts[0] * kHour + parts[1] * kMinute + parts[2];
+    const std::int64_t hours = has_half ? parts[0] % 12 + (is_afternoon ? 12 : 0) : parts[0];
+    return hours * kHour + parts[1] * kMinute + parts[2];
+}
+
+/// Reads a date, a time of day, or both with a T, a hyphen or a space between them.
+std::optional<std::int64_t> parse_local_time(std::string_view text, std::int64_t today) {
+    if (const auto time = parse_time_of_day(text)) {
+        return today + *time;
+    }
+    const std::size_t gap = text.find_last_of("t- ", text.find(':'));
+    if (!text.contains(':') || gap == std::string_view::npos) {
+        return parse_date(text, today);
+    }
+    const auto day = parse_date(text.substr(0, gap), today);
+    const auto time = parse_time_of_day(text.substr(gap + 1));
+    return day && time ? std::optional(*day + *time) : std::nullopt;
 }
 
 }  // namespace
@@ -217,7 +266,8 @@ Result<std::int64_t> parse_time_limit(std::string_view text) {
     const auto halves = strings::split(text, "-", 2);
     const bool has_days = halves.size() == 2;
     const std::optional<std::int64_t> days = has_days ? parse_number(halves[0]) : 0;
-    std::vector<std::int64_t> parts = numbers_between(halves.back(), ":");
+    const bool has_only_days = has_days && halves[1].empty();
+    std::vector<std::int64_t> parts = numbers_between(has_only_days ? "0" : halves.back(), ":");
     if (!days || *days > kSecondsMax || parts.empty() || parts.size() > 3) {
         return failure("\"{}\" is not a time such as 90 (minutes), 1:30:00 or 2-12 (days)", text);
     }
@@ -250,8 +300,15 @@ std::string long_duration(std::int64_t seconds) {
     return seconds >= kDay ? fmt::format("{}-{}", seconds / kDay, rest) : rest;
 }
 
+std::string cpu_duration(std::int64_t milliseconds) {
+    const std::int64_t whole = milliseconds / 1000;
+    return milliseconds == 0 || whole >= kHour
+               ? long_duration(whole)
+               : fmt::format("{:02}:{:02}.{:03}", whole / kMinute, whole % 60, milliseconds % 1000);
+}
+
 Result<std::int64_t> parse_memory(std::string_view text) {
-    const auto [count, unit] = number_and_unit(text);
+    const auto [count, unit] = number_and_unit(text.substr(text.starts_with('+') ? 1 : 0));
     const std::size_t power = unit.empty() ? 1 : std::string_view("kmgt").find(unit[0]);
     if (!count || power == std::string_view::npos || (unit.size() > 1 && unit.substr(1) != "b")) {
         return failure("\"{}\" is not a size such as 500 (MiB) or 4G, without a fraction", text);
@@ -332,6 +389,10 @@ Result<std::vector<Dependency>> parse_dependencies(std::string_view text) {
     std::vector<Dependency> out;
     for (const std::string& condition : split_list(text)) {
         const auto parts = strings::split(condition, ":");
+        if (lower_case(condition) == "singleton") {
+            out.push_back({Dependency::Kind::Singleton, 0});
+            continue;
+        }
         if (const auto job = parse_number(condition)) {
             out.push_back({Dependency::Kind::AnyEnd, *job});
             continue;
@@ -397,17 +458,11 @@ Result<std::int64_t> LocalClock::parse(std::string_view text) const {
             word.starts_with("now") ? parse_time_offset(text.substr(3)) : std::nullopt) {
         return now + *offset;
     }
-    const auto parts = strings::split(text, "T", 2);
-    const bool is_midnight = word == "today" || word == "midnight";
-    const bool has_date = text.contains('-') || parts.size() == 2;
-    const bool has_time = parts.size() == 2 || !(has_date || is_midnight);
-    const auto day = has_date ? parse_date(parts[0]) : (now + utc_offset(now)) / kDay * kDay;
-    const auto time = has_time ? parse_time_of_day(parts.back()) : 0;
-    if (!day || !time) {
+    const auto local = parse_local_time(word, (now + utc_offset(now)) / kDay * kDay);
+    if (!local) {
         return failure("\"{}\" is not a time such as now-2hours or 2027-01-31T14:30", text);
     }
-    const std::int64_t local = *day + *time;
-    return local - utc_offset(local - utc_offset(local));
+    return *local - utc_offset(*local - utc_offset(*local));
 }
 
 }  // namespace nl::slurm

@@ -26,6 +26,8 @@ Result<std::int64_t> parse_time_limit(std::string_view text);
 std::string short_duration(std::int64_t seconds);
 /// As sacct and scontrol: 00:05:00 and 4-04:00:00.
 std::string long_duration(std::int64_t seconds);
+/// As sacct shows CPU time: 01:02.345 below an hour, and otherwise as long_duration().
+std::string cpu_duration(std::int64_t milliseconds);
 
 /// Returns MiB, rounded up.
 Result<std::int64_t> parse_memory(std::string_view text);
@@ -55,8 +57,9 @@ struct JobReference {
 Result<std::vector<JobReference>> parse_job_references(std::string_view text);
 
 struct Dependency {
-    enum class Kind : unsigned char { Success, AnyEnd, Failure };
+    enum class Kind : unsigned char { Success, AnyEnd, Failure, Singleton };
     Kind kind{};
+    /// 0 for Singleton, which waits for the submitter's earlier jobs of the same name.
     std::int64_t job{};
 };
 Result<std::vector<Dependency>> parse_dependencies(std::string_view text);
@@ -83,7 +86,7 @@ struct LocalClock {
     std::function<std::int64_t(std::int64_t)> utc_offset{[](std::int64_t) { return 0; }};
 
     std::string format(std::int64_t time, std::string_view unknown = "Unknown") const;
-    /// Reads a time such as now-2hours, today, 14:30 or 2027-01-31T14:30.
+    /// Reads a time such as now-2hours, noon, 2:30pm, 013127, 01/31-14:30 or 2027-01-31T14:30.
     Result<std::int64_t> parse(std::string_view text) const;
 };
 

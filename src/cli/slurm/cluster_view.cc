@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 namespace nl::cli {
@@ -65,6 +66,12 @@ slurm::Item listed_item(
     out.exit_code = out.signal == 0 ? item.exit_code.value_or(0) : 0;
     out.restarts = std::max<std::int64_t>(item.attempts - 1, 0);
     out.peak_memory_bytes = item.peak_memory_bytes;
+    out.cpu_time_ms = item.cpu_time.ms();
+    // Its node has refused to start it again, so it has no exit code.
+    if (out.state == slurm::State::Failed && !item.exit_code && item.start_time > 0 &&
+        job.labels.has("no-requeue")) {
+        out.state = slurm::State::NodeFail;
+    }
     out.node = item.node_name;
     out.allocation = item.alloc_id.str();
     if (slurm::has_ended(out.state)) {
@@ -107,6 +114,7 @@ slurm::Job readable_job(const model::ListedSubmission& row, const std::string& c
     for (const auto& [name, value] : row.labels) {
         out.labels.values[name] = value;
     }
+    out.partition = out.labels.text("partition", row.node_pool);
     for (const model::JobItem& item : row.items) {
         out.items.push_back(listed_item(out, row, item));
     }
@@ -185,8 +193,8 @@ Result<void> add_missing_partitions(Api& api, std::vector<slurm::Job>& jobs) {
     if (std::ranges::count(jobs, "", &slurm::Job::partition) == 0) {
         return {};
     }
-    NL_TRY(const std::vector<slurm::Node> nodes, read_slurm_nodes(api));
-    for (const slurm::Node& node : nodes) {
+    NL_TRY(const slurm::Cluster cluster, read_slurm_cluster(api));
+    for (const slurm::Node& node : cluster.nodes) {
         for (slurm::Job& job : jobs) {
             if (job.is_foreign && (job.items[0].node + ",").starts_with(node.name + ",")) {
                 job.partition = node.partition;
@@ -285,22 +293,54 @@ Result<void> add_foreign_jobs(
     return add_missing_partitions(api, jobs);
 }
 
-Result<std::vector<slurm::Node>> read_slurm_nodes(Api& api) {
+Result<std::vector<std::string>> add_queue_reasons(Api& api, std::vector<slurm::Job>& jobs) {
+    std::map<std::pair<std::string, std::string>, slurm::Job*> waiting;
+    for (slurm::Job& job : jobs) {
+        if (job.reason == "Resources" &&
+            std::ranges::count(job.items, slurm::State::Pending, &slurm::Item::state) > 0) {
+            waiting[{job.namespace_, job.id}] = &job;
+        }
+    }
+    std::vector<std::string> hints;
+    if (waiting.empty()) {
+        return hints;
+    }
+    NL_TRY(const auto rows, decode_rows<model::QueuedJob>(read_queue_rows(api, "jobs")));
+    for (const model::QueuedJob& row : rows) {
+        const auto found = waiting.find({row.namespace_, row.job_id});
+        if (found == waiting.end()) {
+            continue;
+        }
+        slurm::Job& job = *found->second;
+        job.reason = slurm::pending_reason(row.waits_for, row.pinned_by);
+        job.expected_start = whole_seconds(row.expected_start);
+        if (!job.is_foreign && !row.hint.empty() && std::ranges::count(hints, row.hint) == 0) {
+            hints.push_back(row.hint);
+        }
+    }
+    return hints;
+}
+
+Result<slurm::Cluster> read_slurm_cluster(Api& api) {
     Result<Value> response = api.get({"submitter"});
     // An administrator cannot submit, but may see the same nodes.
     if (!response && response.error().code == ErrorCode::PermissionDenied) {
         NL_TRY(Value nodes, api.find_if_allowed({"submitter", "trust"}));
         if (!nodes.is_null()) {
-            response = Value(Value::Map{{"Nodes", std::move(nodes)}});
+            NL_TRY(Value settings, api.find_if_allowed({"submitter", "settings"}));
+            response =
+                Value(Value::Map{{"Nodes", std::move(nodes)}, {"Settings", std::move(settings)}});
         }
     }
     NL_TRY(const model::SubmitterInfo found, decode_response<model::SubmitterInfo>(response));
-    std::vector<slurm::Node> out;
+    slurm::Cluster out{
+        .partitions = found.settings.partitions, .accounts = found.settings.accounts
+    };
     for (const model::SubmitterNode& node : found.nodes) {
         if (!node.runs_members() && node.agent_uid.empty()) {
             continue;
         }
-        out.push_back({
+        out.nodes.push_back({
             .id = node.id,
             .name = node.name,
             .partition = node.node_pool,
@@ -309,18 +349,24 @@ Result<std::vector<slurm::Node>> read_slurm_nodes(Api& api) {
             .is_draining = node.ineligible,
             .cpus = node.free_cores,
             .memory_mb = node.free_memory_mb,
+            .gpus = node.gpu_models,
+            .used_gpus = node.used_gpus,
+            // Older servers do not tell which cards the services hold.
+            .exclusive_gpus = node.used_millicores ? node.exclusive_gpus : node.gpu_models,
+            .used_memory_mb = node.used_memory_mb,
+            .reason = node.ineligible_reason,
+            .reason_user = node.ineligible_by,
+            .reason_time = whole_seconds(node.ineligible_time),
         });
-        for (const auto& [name, count] : node.gpu_models) {
-            out.back().gpus[name] = count;
-        }
     }
     return out;
 }
 
-Result<void> add_node_usage(Api& api, std::vector<slurm::Node>& nodes) {
+Result<slurm::Cluster> read_slurm_cluster_in_use(Api& api) {
+    NL_TRY(slurm::Cluster out, read_slurm_cluster(api));
     NL_TRY(const auto rows, decode_rows<model::RunningJob>(read_queue_rows(api, "running")));
     NL_TRY(const Value limits, api.find_if_allowed({"submitter", "limits"}));
-    for (slurm::Node& node : nodes) {
+    for (slurm::Node& node : out.nodes) {
         node.time_limit = whole_seconds(Doc(limits)["MaxRunTime"].integer());
         for (const model::RunningJob& row : rows) {
             if (const auto held = row.nodes.find(node.id); held != row.nodes.end()) {
@@ -328,7 +374,7 @@ Result<void> add_node_usage(Api& api, std::vector<slurm::Node>& nodes) {
             }
         }
     }
-    return {};
+    return out;
 }
 
 }  // namespace nl::cli

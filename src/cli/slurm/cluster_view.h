@@ -3,7 +3,7 @@
 
 #include "cli/context.h"
 #include "slurm/jobs.h"
-#include "slurm/request.h"
+#include "slurm/placement.h"
 
 namespace nl::cli {
 
@@ -20,9 +20,13 @@ Result<void> add_foreign_jobs(
 /// Returns true if the number is that of one of the jobs, or of one of their items.
 bool has_slurm_job(const std::vector<slurm::Job>& jobs, std::int64_t number);
 
+/// Replaces the reason of the jobs that wait in the queue with the queue's own, and adds its
+/// estimates. Returns the distinct hints that it has for the caller's jobs.
+Result<std::vector<std::string>> add_queue_reasons(Api& api, std::vector<slurm::Job>& jobs);
+
 /// Leaves out the nodes that cannot run the caller's jobs.
-Result<std::vector<slurm::Node>> read_slurm_nodes(Api& api);
-/// Adds the cores in use and the team's time limit.
-Result<void> add_node_usage(Api& api, std::vector<slurm::Node>& nodes);
+Result<slurm::Cluster> read_slurm_cluster(Api& api);
+/// The same, with the cores in use and the team's time limit.
+Result<slurm::Cluster> read_slurm_cluster_in_use(Api& api);
 
 }  // namespace nl::cli

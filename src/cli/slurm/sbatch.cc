@@ -1,14 +1,17 @@
-// sbatch, and srun outside a job, which both submit a job.
+// sbatch, salloc, and srun outside a job, which all submit a job.
 
 #include "base/letters.h"
 #include "base/strings.h"
 #include "cli/requests/decode.h"
 #include "cli/requests/wait.h"
 #include "cli/slurm/cluster_view.h"
+#include "cli/slurm/command_path.h"
+#include "cli/slurm/dependencies.h"
 #include "cli/slurm/slurm_commands.h"
 #include "cli/submit/here_placement.h"
 #include "cli/submit/item_session.h"
 #include "cli/submit/submitter_environment.h"
+#include "io/program_lookup.h"
 #include "model/answers/item_responses.h"
 #include "model/runs/item_template.h"
 #include "model/runs/submission_numbers.h"
@@ -37,6 +40,7 @@ constexpr std::array kRecordedOptions{
     "ntasks",
     "cpus-per-task",
     "no-requeue",
+    "signal",
     "command",
     "sbatch",
     "srun"
@@ -106,23 +110,35 @@ Result<void> set_slurm_variables(
     return {};
 }
 
+struct SlurmPlacement {
+    slurm::Placement job{};
+    HerePlacement nodes{};
+};
+
 /// Places the job among the nodes that can use its directory and environment.
-Result<slurm::Placement> place_slurm_job(
+Result<SlurmPlacement> place_slurm_job(
     const Context& context, Api& api, const slurm::Request& request, HereOptions& here
 ) {
-    NL_TRY(std::vector<slurm::Node> nodes, read_slurm_nodes(api));
-    here.node_pool = slurm::choose_partition(request, nodes);
+    NL_TRY(slurm::Cluster cluster, read_slurm_cluster(api));
+    here.nodes = slurm::named_nodes(request, cluster);
+    here.excluded_nodes = request.excluded_nodes;
+    here.node_pool = slurm::choose_partition(request, cluster);
     // Without any node, place_here() has the better explanation.
-    if (!nodes.empty()) {
-        NL_TRY_VOID(slurm::place(request, here.node_pool, nodes));
+    if (!cluster.nodes.empty()) {
+        NL_TRY_VOID(slurm::place(request, here.node_pool, cluster));
     }
     HereOptions probe = here;
     probe.limits.cpus = 1;
-    NL_TRY(const HerePlacement usable, place_here(context, api, probe));
-    std::erase_if(nodes, [&](const slurm::Node& node) {
-        return !Doc(usable.constraints.front())["RTarget"].text().contains(node.id);
-    });
-    return slurm::place(request, here.node_pool, nodes);
+    NL_TRY(HerePlacement usable, place_here(context, api, probe));
+    for (slurm::Node& node : cluster.nodes) {
+        node.is_usable = std::ranges::count(usable.node_ids, node.id) > 0;
+    }
+    Result<slurm::Placement> placed = slurm::place(request, here.node_pool, cluster);
+    if (!placed && !usable.pinning.empty()) {
+        return failure("only another node can hold the job, but {}", usable.pinning);
+    }
+    NL_TRY(slurm::Placement job, std::move(placed));
+    return SlurmPlacement{std::move(job), std::move(usable)};
 }
 
 void set_slurm_limits(
@@ -133,8 +149,8 @@ void set_slurm_limits(
         here.limits.cpus = placement.cpus;
     }
     here.limits.memory_mb = placement.memory_mb;
-    if (request.gpus > 0) {
-        here.limits.gpus = request.gpus;
+    if (placement.gpu_count() > 0) {
+        here.limits.gpus = placement.gpu_count();
     }
     if (request.time_limit > 0) {
         here.limits.time = seconds(request.time_limit);
@@ -153,43 +169,42 @@ void set_slurm_limits(
     }
 }
 
-Result<Value::List> slurm_dependencies(Api& api, const slurm::Request& request) {
-    Value::List out;
-    if (request.dependencies.empty()) {
-        return out;
-    }
-    slurm::JobFilter filter;
-    for (const slurm::Dependency& dependency : request.dependencies) {
-        filter.jobs.push_back({.number = dependency.job});
-    }
-    NL_TRY(const std::vector<slurm::Job> jobs, read_slurm_jobs(api, filter));
-    for (const slurm::Dependency& dependency : request.dependencies) {
-        const auto job = std::ranges::find(jobs, dependency.job, &slurm::Job::number);
-        if (job == jobs.end()) {
-            return failure(
-                "--dependency: {} is not the number of one of your jobs or whole arrays",
-                dependency.job
-            );
+Value device_request(const slurm::GpuRequest& gpus) {
+    Value::Map out{
+        {"Name", gpus.models.size() == 1 ? gpus.models[0] : "gpu"}, {"Count", gpus.count}
+    };
+    if (gpus.models.size() > 1) {
+        std::vector<std::string> variants;
+        for (const std::string& model : gpus.models) {
+            variants.emplace_back(strings::split(model, "/", 3).back());
         }
-        constexpr std::array kConditions{"succeeded", "completed", "failed"};
-        out.emplace_back(Value::Map{
-            {"Name", fmt::format("{}{}", model::kSubmissionDependency, job->id)},
-            {"Until", kConditions.at(static_cast<std::size_t>(dependency.kind))}
-        });
+        out["Constraints"] = Value::List{Value(Value::Map{
+            {"LTarget", "${device.model}"},
+            {"Operand", "set_contains_any"},
+            {"RTarget", join(variants, ",")}
+        })};
     }
     return out;
 }
 
-void request_gpu_model(Value& job, const std::string& model) {
+void request_gpu_models(Value& job, const std::vector<slurm::GpuRequest>& gpus) {
     Value* place = &job;
-    for (const char* field : {"TaskGroups", "Tasks", "Resources", "Devices"}) {
+    for (const char* field : {"TaskGroups", "Tasks", "Resources"}) {
         place = &place->as_map()->at(field);
         place = place->as_list() != nullptr ? &place->as_list()->front() : place;
     }
-    place->as_map()->insert_or_assign("Name", model);
+    Value::List devices;
+    std::ranges::transform(gpus, std::back_inserter(devices), device_request);
+    place->as_map()->insert_or_assign("Devices", std::move(devices));
 }
 
-/// Completes `here`, which has the command, and prints the warning about foreign options.
+void warn_as_slurm(const Context& context, const std::string& text) {
+    if (!text.empty()) {
+        context.ui().warn(fmt::format("{}: warning: {}", context.argument(0), text));
+    }
+}
+
+/// Completes `here`, which has the command, and prints its warnings.
 Result<HereRequest> prepare_slurm_job(
     const Context& context, Api& api, const slurm::Request& request, HereOptions here
 ) {
@@ -197,14 +212,30 @@ Result<HereRequest> prepare_slurm_job(
     NL_TRY(here.directory, absolute_directory(options.text("chdir", ".")));
     here.environment.merge(slurm::exported_variables(options, current_environment(context)));
     here.is_literal = here.is_quiet = true;
-    here.nodes = request.nodes;
-    here.excluded_nodes = request.excluded_nodes;
-    NL_TRY(const slurm::Placement placement, place_slurm_job(context, api, request, here));
+    NL_TRY(const SlurmPlacement placed, place_slurm_job(context, api, request, here));
+    const slurm::Placement& placement = placed.job;
+    // The job may never call one of the commands, so their absence does not refuse it.
+    if (const Result<void> linked =
+            options.has("test-only")
+                ? Result<void>()
+                : put_slurm_commands_on_path(here.environment, placed.nodes.proof);
+        !linked) {
+        warn_as_slurm(
+            context, "the job may not find srun and the other commands: " + linked.error().message
+        );
+    }
+    if (options.has("no-requeue") && !placed.nodes.has_proofs) {
+        warn_as_slurm(
+            context,
+            "the job runs again after a reboot despite --no-requeue, until its nodes have this "
+            "release and the upgrade is final"
+        );
+    }
     set_slurm_limits(request, placement, here);
     NL_TRY_VOID(set_slurm_variables(request, placement, here));
     NL_TRY(HereRequest out, prepare_here_job(context, api, here));
-    if (!placement.gpu_model.empty()) {
-        request_gpu_model(out.job, placement.gpu_model);
+    if (!placement.gpus.empty()) {
+        request_gpu_models(out.job, placement.gpus);
     }
     Value::Map& job = *out.job.as_map();
     NL_TRY(job["After"], slurm_dependencies(api, request));
@@ -217,11 +248,30 @@ Result<HereRequest> prepare_slurm_job(
             );
         }
     }
+    if (placement.partition_name != placement.partition) {
+        job["Meta"].as_map()->emplace(
+            fmt::format("{}partition", model::kLabelMetaPrefix), placement.partition_name
+        );
+    }
     out.request["Hold"] = options.has("hold");
-    if (!placement.warning.empty()) {
-        context.ui().warn(fmt::format("{}: warning: {}", context.argument(0), placement.warning));
+    warn_as_slurm(context, placement.warning);
+    // A job that is held or waits for another does not need room now.
+    if (!options.has("hold") && request.dependencies.empty()) {
+        warn_as_slurm(context, out.warning.empty() ? "" : "node " + out.warning);
     }
     return out;
+}
+
+/// As in Slurm, a name that is not in the current directory is also sought in PATH.
+slurm::Options with_located_script(const Context& context, slurm::Options given) {
+    if (given.has("wrap") || given.arguments.empty() || given.arguments[0].contains('/') ||
+        context.env().file_exists(given.arguments[0])) {
+        return given;
+    }
+    const std::string found =
+        io::find_program(given.arguments[0], context.env().variable("PATH").value_or(""));
+    given.arguments[0] = found.empty() ? given.arguments[0] : found;
+    return given;
 }
 
 Result<std::string> read_batch_script(const Context& context, const slurm::Options& given) {
@@ -278,7 +328,8 @@ Result<int> wait_for_slurm_job(
 /// Several tasks, labels and files need another srun inside the job.
 Result<void> set_session_command(const slurm::Request& request, HereOptions& here) {
     const slurm::Options& options = request.options;
-    for (const char* name : {"label", "output", "error", "kill-on-bad-exit", "overcommit"}) {
+    for (const char* name :
+         {"label", "input", "output", "error", "kill-on-bad-exit", "overcommit"}) {
         if (options.has(name)) {
             const std::string value = options.text(name);
             here.command.push_back(fmt::format("--{}{}{}", name, value.empty() ? "" : "=", value));
@@ -287,12 +338,10 @@ Result<void> set_session_command(const slurm::Request& request, HereOptions& her
     if (options.has("pty") && !here.command.empty()) {
         return failure("--pty cannot be combined with {}", here.command.front());
     }
-    if ((request.tasks > 1 && !options.has("pty")) || !here.command.empty()) {
-        std::error_code error;
-        const std::string self = std::filesystem::read_symlink("/proc/self/exe", error);
-        if (error) {
-            return failure("cannot find this program: {}", error.message());
-        }
+    const bool divides_job = request.tasks > 1 || options.has("gpu-bind");
+    if ((divides_job && !options.has("pty")) || !here.command.empty()) {
+        NL_TRY(const std::string self, own_program_path());
+        here.wrapped_program = options.arguments[0];
         here.command.insert(here.command.begin(), {self, "slurm", "srun"});
         here.command.emplace_back("--");
     } else {
@@ -306,7 +355,8 @@ Result<void> set_session_command(const slurm::Request& request, HereOptions& her
 
 }  // namespace
 
-Result<int> run_sbatch(Context& context, const slurm::Options& given) {
+Result<int> run_sbatch(Context& context, const slurm::Options& typed) {
+    const slurm::Options given = with_located_script(context, typed);
     HereOptions here;
     NL_TRY(here.script, read_batch_script(context, given));
     NL_TRY(
@@ -328,7 +378,9 @@ Result<int> run_sbatch(Context& context, const slurm::Options& given) {
         .err = output_template(request, options.text("error").empty() ? "output" : "error"),
         .mode = lower_case(options.text("open-mode", "truncate"))
     };
+    here.runs_once = options.has("no-requeue");
     NL_TRY(Api* const api, context.api());
+    io::UniqueFd singletons = lock_singletons(context, request);
     NL_TRY(HereRequest prepared, prepare_slurm_job(context, *api, request, std::move(here)));
     if (options.has("test-only")) {
         context.ui().warn("sbatch: A node can hold the job. Nothing was submitted.");
@@ -340,9 +392,8 @@ Result<int> run_sbatch(Context& context, const slurm::Options& given) {
         register_here_job(*api, std::move(prepared)),
         "cannot submit the job"
     );
-    if (!reply.warnings.empty()) {
-        context.ui().warn("sbatch: warning: " + reply.warnings);
-    }
+    singletons.reset();
+    warn_as_slurm(context, reply.warnings);
     const std::int64_t number = reply.number;
     if (options.has("parsable") || !options.has("quiet")) {
         context.line("{}{}", options.has("parsable") ? "" : "Submitted batch job ", number);
@@ -361,10 +412,49 @@ Result<int> run_srun(Context& context, const slurm::Options& given) {
     record_command(options, "srun");
     NL_TRY(const slurm::Request request, slurm::read_request(std::move(options)));
     HereOptions here{.waits = true, .has_session = true};
+    here.runs_once = true;
+    here.outlasts_session = !given.has("pty");
     NL_TRY_VOID(set_session_command(request, here));
     NL_TRY(Api* const api, context.api());
     NL_TRY(HereRequest prepared, prepare_slurm_job(context, *api, request, std::move(here)));
     return run_item_session(context, *api, std::move(prepared), given.has("pty"));
+}
+
+Result<int> run_salloc(Context& context, const slurm::Options& given) {
+    NL_TRY(slurm::Options options, slurm::salloc_options(given, current_environment(context)));
+    if (options.arguments.empty()) {
+        const std::string shell = context.env().variable("SHELL").value_or("");
+        options.arguments = {shell.empty() ? "/bin/sh" : shell};
+        options.values.try_emplace("job-name", "interactive");
+    }
+    // Like a job of srun, it has no script, and cannot be requeued.
+    record_command(options, "srun");
+    NL_TRY(const slurm::Request request, slurm::read_request(std::move(options)));
+    HereOptions here{.command = request.options.arguments, .waits = true, .has_session = true};
+    const Environment& env = context.env();
+    const bool wants_terminal = env.in_is_terminal && env.out_is_terminal;
+    here.runs_once = true;
+    here.outlasts_session = !wants_terminal;
+    NL_TRY(Api* const api, context.api());
+    NL_TRY(HereRequest prepared, prepare_slurm_job(context, *api, request, std::move(here)));
+    std::int64_t granted = 0;
+    const auto announce = [&](const char* action) {
+        if (granted > 0 && !given.has("quiet")) {
+            env.err(fmt::format("salloc: {} job allocation {}\n", action, granted));
+        }
+    };
+    const Result<int> code = run_item_session(
+        context,
+        *api,
+        std::move(prepared),
+        wants_terminal,
+        [&](std::int64_t number) {
+            granted = number;
+            announce("Granted");
+        }
+    );
+    announce("Relinquishing");
+    return code;
 }
 
 }  // namespace nl::cli

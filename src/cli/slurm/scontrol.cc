@@ -161,13 +161,32 @@ Result<int> show_slurm_jobs(Context& context, const std::string& list, bool is_o
         NL_TRY(filter.jobs, slurm::parse_job_references(list));
     }
     NL_TRY(Api* const api, context.api());
-    NL_TRY(const std::vector<slurm::Job> jobs, read_slurm_jobs(*api, filter));
+    NL_TRY(std::vector<slurm::Job> jobs, read_slurm_jobs(*api, filter));
+    NL_TRY_VOID(add_queue_reasons(*api, jobs));
     const std::vector<slurm::JobRow> rows = slurm::select_rows(jobs, filter, clock, true);
     if (rows.empty() && !list.empty()) {
         return failure("Invalid job id specified");
     }
     for (const slurm::JobRow& row : rows) {
         context.ui().raw(slurm::show_job(row, is_one_line));
+    }
+    return 0;
+}
+
+Result<int> show_slurm_nodes(Context& context, const std::string& list, bool is_one_line) {
+    NL_TRY(const std::vector<std::string> names, slurm::expand_host_list(list));
+    NL_TRY(Api* const api, context.api());
+    NL_TRY(slurm::Cluster cluster, read_slurm_cluster_in_use(*api));
+    for (const std::string& name : names) {
+        if (std::ranges::count(cluster.nodes, name, &slurm::Node::name) == 0) {
+            return failure("Node {} not found", name);
+        }
+    }
+    std::ranges::sort(cluster.nodes, {}, &slurm::Node::name);
+    for (const slurm::Node& node : cluster.nodes) {
+        if (names.empty() || std::ranges::count(names, node.name) > 0) {
+            context.ui().raw(slurm::show_node(node, slurm_clock(context), is_one_line));
+        }
     }
     return 0;
 }
@@ -191,7 +210,7 @@ Result<int> run_scancel(Context& context, const slurm::Options& given) {
         options.set("jobs", join(given.arguments, ","));
     }
     constexpr std::array kSelectors{
-        "jobs", "user", "me", "name", "partition", "account", "state", "nodelist"
+        "jobs", "user", "me", "name", "partition", "account", "qos", "state", "nodelist"
     };
     if (std::ranges::none_of(kSelectors, [&](const char* name) { return options.has(name); })) {
         return failure("name jobs by their numbers, or with an option such as --me");
@@ -216,6 +235,12 @@ Result<int> run_scancel(Context& context, const slurm::Options& given) {
         if (!done) {
             context.error("scancel: error: job {}: {}", selected.job.number, done.error().message);
             code = 1;
+        } else if (options.has("verbose")) {
+            context.ui().warn(fmt::format(
+                "scancel: {} job {}",
+                signal == "SIGKILL" ? "Terminating" : "Signalling",
+                selected.job.number
+            ));
         }
     }
     return code;
@@ -232,9 +257,21 @@ Result<int> run_scontrol(Context& context, const slurm::Options& options) {
     if (action == "hold" || action == "release" || action == "requeue") {
         return change_slurm_jobs(context, action, join(words, ","));
     }
+    if (action == "update") {
+        return run_scontrol_update(context, words);
+    }
+    // Slurm also takes `show node=NAME`.
+    if (action == "show" && !words.empty() && words.front().contains('=')) {
+        const std::size_t equals = words.front().find('=');
+        words.push_back(words.front().substr(equals + 1));
+        words.front().resize(equals);
+    }
     const std::string subject = action == "show" ? take_word() : "";
     if (subject == "job" || subject == "jobs" || subject == "jobid") {
         return show_slurm_jobs(context, join(words, ","), options.has("oneliner"));
+    }
+    if (subject == "node" || subject == "nodes" || subject == "nodename") {
+        return show_slurm_nodes(context, join(words, ","), options.has("oneliner"));
     }
     if (subject == "hostname" || subject == "hostnames") {
         return show_host_names(context, join(words, ","));

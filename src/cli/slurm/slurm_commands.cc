@@ -1,5 +1,8 @@
 #include "cli/slurm/slurm_commands.h"
 
+#include "slurm/request.h"
+#include "slurm/support.h"
+
 #include <algorithm>
 
 namespace nl::cli {
@@ -18,7 +21,13 @@ constexpr std::array<SlurmCommand, slurm::kCommands.size()> kSlurmCommands{{
     {"sacct", "", run_sacct},
     {"scancel", " [JOB...]", run_scancel},
     {"sinfo", "", run_sinfo},
-    {"scontrol", " show job|hostnames|config [WHAT], or hold|release|requeue JOB...", run_scontrol},
+    {"scontrol",
+     " show job|node|hostnames|config [WHAT], hold|release|requeue JOB...,\n"
+     "       update JobId=JOB TimeLimit=TIME, or update NodeName=NODE State=DRAIN|RESUME "
+     "[Reason=TEXT]",
+     run_scontrol},
+    {"salloc", " [PROGRAM [ARGUMENT...]]", run_salloc},
+    {"seff", " JOB", run_seff},
 }};
 
 Result<int> run_with_slurm_options(Context& context, const SlurmCommand& command) {
@@ -28,8 +37,8 @@ Result<int> run_with_slurm_options(Context& context, const SlurmCommand& command
     );
     if (options.has("help")) {
         context.ui().raw(fmt::format(
-            "Usage: {} [OPTION...]{}\n\nThis is nomad-lite's preview of Slurm's command. It takes "
-            "these options:\n{}",
+            "Usage: {} [OPTION...]{}\n\nThis is nomad-lite's preview of Slurm's command. Accepted "
+            "options have no effect,\nand accepted format fields have no value of their own.\n{}",
             command.name,
             command.arguments,
             slurm::describe_options(command.name)
@@ -41,6 +50,7 @@ Result<int> run_with_slurm_options(Context& context, const SlurmCommand& command
         context.line("slurm 22.05.8 (nomad-lite)");
         return 0;
     }
+    NL_TRY_VOID(slurm::check_cluster_option(options));
     return command.run(context, options);
 }
 
@@ -67,7 +77,8 @@ void add_slurm_commands(Registry& registry) {
         .arguments(1, kManyArguments, "one of Slurm's commands")
         .runs_a_program()
         .help(
-            "Runs sbatch, srun, squeue, sacct, scancel, sinfo or scontrol, which are a preview. "
+            "Runs sbatch, srun, salloc, squeue, sacct, seff, scancel, sinfo or scontrol, which are "
+            "a preview. "
             "Their jobs run on one node, as those of `job submit -here` do. Each command lists its "
             "options with --help.\n\n"
             "After `install -slurm`, they also work under their own names."

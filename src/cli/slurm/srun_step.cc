@@ -8,7 +8,7 @@
 #include "io/unique_fd.h"
 #include "model/runs/submitter_notes.h"
 #include "slurm/file_pattern.h"
-#include "slurm/request.h"
+#include "slurm/step.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -22,6 +22,7 @@
 #include <csignal>
 #include <cstring>
 #include <filesystem>
+#include <numeric>
 
 namespace nl::cli {
 namespace {
@@ -29,8 +30,12 @@ namespace {
 constexpr std::int64_t kStepTasksMax = 256;
 constexpr std::size_t kLabelledLineBytesMax = 64U << 10;
 constexpr Duration kFreeCorePollInterval = milliseconds(50);
+/// The bytes of the registry from which the cores and the GPUs are counted. A job has fewer cores.
+constexpr std::int64_t kFirstCoreByte = 1;
+constexpr std::int64_t kFirstGpuByte = std::int64_t{1} << 32;
 
-/// What a job's steps share: a file whose size counts them, and whose locked bytes are their cores.
+/// What a job's steps share: a file whose size counts them, and whose locked bytes are their cores
+/// and GPUs.
 class StepRegistry {
 public:
     explicit StepRegistry(const std::string& path)
@@ -42,27 +47,50 @@ public:
                                                            : 0;
     }
 
-    /// Waits until earlier exclusive steps have ended. The cores are free again when this process
-    /// ends.
-    void reserve_cores(const Environment& env, std::int64_t wanted, std::int64_t total) const {
-        // Only one step collects cores at a time, so that two never wait for each other's.
-        if (!file_ || !lock(0, F_OFD_SETLKW, F_WRLCK)) {
-            return;
+    /// Waits until the step has the cores and GPUs that it does not share, and returns the places
+    /// of its GPUs among the job's. They are free again when this process ends.
+    std::vector<std::int64_t> reserve(const Environment& env, const slurm::Step& step) const {
+        std::vector<std::int64_t> cards(static_cast<std::size_t>(step.gpus.value_or(0)));
+        std::iota(cards.begin(), cards.end(), 0);
+        // Only one step collects at a time, so that two never wait for each other's.
+        if (!file_ || !(step.has_own_cores || step.has_own_gpus) ||
+            !lock(0, F_OFD_SETLKW, F_WRLCK)) {
+            return cards;
         }
+        if (step.has_own_cores) {
+            collect(env, kFirstCoreByte, step.request.cpus, step.job_cpus);
+        }
+        if (step.has_own_gpus) {
+            cards = collect(env, kFirstGpuByte, std::ssize(cards), std::ssize(step.job_cards));
+        }
+        lock(0, F_OFD_SETLK, F_UNLCK);
+        return cards;
+    }
+
+    /// The locks then also last if this process becomes the task.
+    void keep_across_exec() const { ::fcntl(file_.get(), F_SETFD, 0); }
+
+private:
+    /// Ends when enough earlier steps have ended, because `wanted` is at most `total`.
+    std::vector<std::int64_t> collect(
+        const Environment& env, std::int64_t first_byte, std::int64_t wanted, std::int64_t total
+    ) const {
+        std::vector<std::int64_t> held;
         while (true) {
-            std::int64_t held = 0;
-            for (std::int64_t core = 1; core <= total && held < wanted; ++core) {
-                held += lock(core, F_OFD_SETLK, F_WRLCK) ? 1 : 0;
+            for (std::int64_t place = 0; place < total && std::ssize(held) < wanted; ++place) {
+                if (std::ranges::count(held, place) == 0 &&
+                    lock(first_byte + place, F_OFD_SETLK, F_WRLCK)) {
+                    held.push_back(place);
+                }
             }
-            if (held == wanted) {
-                lock(0, F_OFD_SETLK, F_UNLCK);
-                return;
+            if (std::ssize(held) == wanted) {
+                std::ranges::sort(held);
+                return held;
             }
             env.sleep(kFreeCorePollInterval);
         }
     }
 
-private:
     bool lock(std::int64_t byte, int command, short type) const {
         struct flock range{};
         range.l_type = type;
@@ -107,8 +135,12 @@ struct LabelledStream {
 
 class SlurmStep {
 public:
-    SlurmStep(slurm::Request request, StringMap variables)
-        : request_(std::move(request)), variables_(std::move(variables)) {}
+    /// `cards` are the places of the step's GPUs among the job's.
+    SlurmStep(const slurm::Step& step, std::vector<std::int64_t> cards)
+        : step_(step),
+          request_(step.request),
+          variables_(step.variables),
+          cards_(std::move(cards)) {}
 
     Result<int> run() {
         sigset_t signals;
@@ -162,6 +194,9 @@ private:
 
     std::vector<std::string> environment_of(std::int64_t task) {
         variables_["SLURM_PROCID"] = variables_["SLURM_LOCALID"] = std::to_string(task);
+        for (const auto& entry : slurm::task_gpu_variables(step_, cards_, task)) {
+            variables_[entry.first] = entry.second;
+        }
         std::vector<std::string> out;
         for (const auto& [name, value] : variables_) {
             out.push_back(fmt::format("{}={}", name, value));
@@ -178,11 +213,7 @@ private:
                             : path;
     }
 
-    /// Tasks and streams with the same file share its descriptor.
-    Result<int> open_output(const std::string& pattern, std::int64_t task, int inherited) {
-        if (pattern.empty() || pattern == "all") {
-            return inherited;
-        }
+    std::string path_of_pattern(const std::string& pattern, std::int64_t task) const {
         const std::string job = variable("SLURM_JOB_ID");
         const std::string step = variable("SLURM_STEP_ID");
         const slurm::PatternValues values{
@@ -197,8 +228,32 @@ private:
             {'u', variable("SLURM_JOB_USER")},
             {'x', variable("SLURM_JOB_NAME")}
         };
-        const std::string path =
-            pattern == "none" ? "/dev/null" : slurm::expand_file_pattern(pattern, values);
+        return pattern == "none" ? "/dev/null" : slurm::expand_file_pattern(pattern, values);
+    }
+
+    /// Returns a value for SpawnOptions::input. Each task reads a file from its start.
+    Result<int> open_input(std::int64_t task, io::UniqueFd& file) const {
+        const std::string pattern = request_.options.text("input", "all");
+        const auto reader = lower_case(pattern) == "all" ? 0 : slurm::parse_number(pattern);
+        if (reader) {
+            // A process group of its own gets each signal once, but cannot read a terminal.
+            return task == *reader && ::isatty(STDIN_FILENO) == 0 ? io::SpawnOptions::kInherit
+                                                                  : io::SpawnOptions::kDevNull;
+        }
+        const std::string path = path_of_pattern(pattern, task);
+        file.reset(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+        if (!file) {
+            return failure("cannot read {}: {}", path, std::strerror(errno));
+        }
+        return file.get();
+    }
+
+    /// Tasks and streams with the same file share its descriptor.
+    Result<int> open_output(const std::string& pattern, std::int64_t task, int inherited) {
+        if (pattern.empty() || pattern == "all") {
+            return inherited;
+        }
+        const std::string path = path_of_pattern(pattern, task);
         if (!files_.contains(path)) {
             std::error_code reported_by_open;
             std::filesystem::create_directories(
@@ -235,10 +290,9 @@ private:
 
     Result<void> start(std::int64_t task) {
         const slurm::Options& options = request_.options;
-        // A process group of its own gets each signal once, from here, but cannot read a terminal.
         io::SpawnOptions spawn{.environment = environment_of(task), .new_process_group = true};
-        spawn.input = task == 0 && ::isatty(STDIN_FILENO) == 0 ? io::SpawnOptions::kInherit
-                                                               : io::SpawnOptions::kDevNull;
+        io::UniqueFd input;
+        NL_TRY(spawn.input, open_input(task, input));
         NL_TRY(spawn.output, open_output(options.text("output"), task, STDOUT_FILENO));
         NL_TRY(
             spawn.errors,
@@ -301,8 +355,10 @@ private:
         }
     }
 
-    slurm::Request request_;
+    const slurm::Step& step_;
+    const slurm::Request& request_;
     StringMap variables_;
+    std::vector<std::int64_t> cards_;
     std::vector<pid_t> tasks_;
     Map<io::UniqueFd> files_;
     std::vector<LabelledStream> streams_;
@@ -335,15 +391,15 @@ Result<int> run_slurm_step(const Context& context, const slurm::Options& given) 
     const StepRegistry registry(context.env().variable("NOMAD_STATE_FILE").value_or(""));
     step.variables["SLURM_STEP_ID"] = step.variables["SLURM_STEPID"] =
         std::to_string(registry.next_step());
-    if (step.job_cpus > 0 && (given.has("exclusive") || given.has("exact")) &&
-        !given.has("overlap")) {
-        registry.reserve_cores(context.env(), request.cpus, step.job_cpus);
-    }
+    SlurmStep tasks(step, registry.reserve(context.env(), step));
     const bool has_terminal = context.env().in_is_terminal && request.tasks == 1 &&
                               request.time_limit == 0 && !given.has("label") &&
-                              !given.has("output") && !given.has("error");
-    SlurmStep tasks(request, std::move(step.variables));
-    return has_terminal ? tasks.become_task() : tasks.run();
+                              !given.has("input") && !given.has("output") && !given.has("error");
+    if (!has_terminal) {
+        return tasks.run();
+    }
+    registry.keep_across_exec();
+    return tasks.become_task();
 }
 
 }  // namespace nl::cli

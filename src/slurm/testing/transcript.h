@@ -5,6 +5,8 @@
 #include "base/strings.h"
 #include "slurm/file_pattern.h"
 #include "slurm/reports.h"
+#include "slurm/step.h"
+#include "slurm/update.h"
 
 #include <algorithm>
 
@@ -13,8 +15,10 @@ namespace nl::slurm::testing {
 /// It is 2027-01-15T09:00:00 in a zone one hour east of UTC.
 inline constexpr std::int64_t kNow = 1'800'000'000;
 
-inline std::vector<Node> example_nodes() {
-    return {
+inline Cluster example_cluster() {
+    const std::string a100 = "nvidia/gpu/NVIDIA A100-SXM4-40GB";
+    const std::string a1000 = "nvidia/gpu/RTX A1000";
+    std::vector<Node> nodes{
         {.name = "node1",
          .partition = "main",
          .is_local = true,
@@ -27,8 +31,11 @@ inline std::vector<Node> example_nodes() {
          .partition = "gpu",
          .cpus = 16,
          .memory_mb = 64000,
-         .gpus = {{"nvidia/gpu/NVIDIA A100-SXM4-40GB", 2}, {"nvidia/gpu/RTX A1000", 1}}},
+         .gpus = {{a100, 2}, {a1000, 1}},
+         .used_gpus = {{a1000, 1}},
+         .exclusive_gpus = {{a100, 2}}},
     };
+    return {std::move(nodes), {"lab"}, {"physics"}};
 }
 
 inline Job example_job(std::int64_t number, StringMap labels, std::vector<Item> items) {
@@ -62,6 +69,7 @@ inline std::vector<Job> example_jobs() {
         .end = kNow - 3800,
         .exit_code = 3,
         .peak_memory_bytes = 3'334'144,
+        .cpu_time_ms = 62'345,
         .node = "node1"
     };
     const Item done{
@@ -101,13 +109,17 @@ inline std::string describe_variables(const StringMap& variables) {
 inline std::string describe_request(const Request& request, const Placement& placement) {
     std::string out = fmt::format("partition={} cpus={}", placement.partition, placement.cpus);
     out += placement.memory_mb ? " memory=" + format_memory(*placement.memory_mb) : "";
-    out += request.gpus > 0 ? fmt::format(" gpus={}:{}", placement.gpu_model, request.gpus) : "";
+    for (const GpuRequest& one : placement.gpus) {
+        out += fmt::format(" gpus={}:{}", fmt::join(one.models, "|"), one.count);
+    }
     out += request.time_limit > 0 ? " time=" + short_duration(request.time_limit) : "";
     out += request.array ? " array=" + format_array(*request.array) : "";
     for (const Dependency& one : request.dependencies) {
         out += fmt::format(
             " after-{}={}",
-            std::array{"success", "end", "failure"}.at(static_cast<std::size_t>(one.kind)),
+            std::array{"success", "end", "failure", "namesakes"}.at(
+                static_cast<std::size_t>(one.kind)
+            ),
             one.job
         );
     }
@@ -136,13 +148,43 @@ inline Result<std::string> run_sbatch(
 ) {
     NL_TRY(Options options, sbatch_options(given, variables, script));
     NL_TRY(const Request request, read_request(std::move(options)));
-    const std::vector<Node> nodes = example_nodes();
-    NL_TRY(const Placement placement, place(request, choose_partition(request, nodes), nodes));
+    const Cluster cluster = example_cluster();
+    NL_TRY(const Placement placement, place(request, choose_partition(request, cluster), cluster));
     if (given.has("test-only")) {
         return describe_variables(exported_variables(request.options, variables)) +
                describe_variables(request_variables(request, placement));
     }
     return describe_request(request, placement);
+}
+
+/// For a step with GPUs, it prints those of each task instead of the variables.
+inline std::string describe_step(const Step& step) {
+    if (!step.gpus) {
+        return describe_variables(step.variables);
+    }
+    constexpr std::int64_t kTasksShownMax = 16;
+    std::vector<std::int64_t> held;
+    for (std::int64_t card = 0; card < *step.gpus; ++card) {
+        held.push_back(card);
+    }
+    std::string out = step.has_own_gpus ? "own" : "shared";
+    for (std::int64_t task = 0; task < std::min(step.request.tasks, kTasksShownMax); ++task) {
+        out += " <" + task_gpu_variables(step, held, task).at("CUDA_VISIBLE_DEVICES") + ">";
+    }
+    return out + "\n";
+}
+
+inline std::string describe_update(const Update& update) {
+    return update.jobs.empty()
+               ? fmt::format(
+                     "{} {} <{}>\n",
+                     update.drains ? "drain" : "resume",
+                     fmt::join(update.nodes, " "),
+                     update.reason
+                 )
+               : fmt::format(
+                     "job {} sign={} time={}\n", update.jobs[0].number, update.sign, update.time
+                 );
 }
 
 /// `words` are variables, then a command and its arguments. scontrol shows the jobs that it names.
@@ -162,14 +204,19 @@ inline Result<std::string> run_command(
     const std::vector<Job> jobs = example_jobs();
     if (words[0] == "srun" && variables.contains("SLURM_JOB_ID")) {
         NL_TRY(const Step step, read_step(options, variables));
-        return describe_variables(step.variables);
+        return describe_step(step);
     }
-    if (words[0] == "sbatch" || words[0] == "srun") {
+    if (words[0] == "sbatch" || words[0] == "srun" || words[0] == "salloc") {
         return run_sbatch(options, variables, script);
     }
     if (words[0] == "sinfo") {
-        return print_sinfo(options, example_nodes());
+        return print_sinfo(options, example_cluster(), clock);
     }
+    if (words[0] == "scontrol" && !options.arguments.empty() && options.arguments[0] == "update") {
+        NL_TRY(const Update update, parse_update(std::span(options.arguments).subspan(1)));
+        return describe_update(update);
+    }
+    NL_TRY_VOID(check_cluster_option(options));
     if (words[0] == "squeue") {
         NL_TRY(const JobFilter filter, squeue_filter(options, "one", clock));
         return print_squeue(options, filter, jobs, clock);
@@ -182,7 +229,9 @@ inline Result<std::string> run_command(
     NL_TRY(const JobFilter filter, read_filter(options, "one"));
     std::string out;
     for (const JobRow& row : select_rows(jobs, filter, clock, true)) {
-        out += words[0] == "scancel" ? row.id() + "\n" : show_job(row, options.has("oneliner"));
+        out += words[0] == "scancel" ? row.id() + "\n"
+               : words[0] == "seff"  ? print_seff(row)
+                                     : show_job(row, options.has("oneliner"));
     }
     return out;
 }

@@ -1,0 +1,74 @@
+#include "cli/slurm/command_path.h"
+
+#include "base/failure.h"
+#include "cli/submit/shared_directories.h"
+#include "io/program_lookup.h"
+#include "slurm/options.h"
+
+#include <pwd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <functional>
+
+namespace nl::cli {
+namespace {
+
+Result<std::string> directory_for_links(const StringMap& environment, const std::string& proof) {
+    const passwd* account = ::getpwuid(::geteuid());  // NOLINT(concurrency-mt-unsafe)
+    const std::string home = environment.contains("HOME") ? environment.at("HOME")
+                             : account != nullptr         ? account->pw_dir
+                                                          : "";
+    // Other nodes are known to see only the file system that has the proof.
+    if (!proof.empty() && !proof.starts_with(home + "/")) {
+        return directory_of_proofs(proof);
+    }
+    if (!home.starts_with('/') || home.contains(':')) {
+        return failure("HOME is not an absolute path without a colon");
+    }
+    return home + "/.cache/nomad-lite";
+}
+
+}  // namespace
+
+Result<std::string> own_program_path() {
+    std::error_code error;
+    const std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe", error);
+    if (error) {
+        return failure("cannot find this program: {}", error.message());
+    }
+    return self.string();
+}
+
+Result<void> put_slurm_commands_on_path(StringMap& environment, const std::string& proof) {
+    NL_TRY(const std::string self, own_program_path());
+    const std::string path =
+        environment.contains("PATH") ? environment.at("PATH") : "/usr/local/bin:/usr/bin:/bin";
+    const auto leads_here = [&](const std::string& file) {
+        std::error_code missing;
+        return std::filesystem::equivalent(file, self, missing);
+    };
+    if (std::ranges::all_of(slurm::kCommands, [&](std::string_view name) {
+            return leads_here(io::find_program(name, path));
+        })) {
+        return {};
+    }
+    NL_TRY(const std::string parent, directory_for_links(environment, proof));
+    // Each copy of the program has its own links, so none changes under a running job.
+    const std::string directory =
+        fmt::format("{}/slurm-{:x}", parent, std::hash<std::string>()(self));
+    NL_TRY_VOID(make_private_directories(directory));
+    for (const std::string_view name : slurm::kCommands) {
+        const std::string link = fmt::format("{}/{}", directory, name);
+        std::error_code error;
+        std::filesystem::create_symlink(self, link, error);
+        if (error && !leads_here(link)) {
+            return failure("cannot create {}: {}", link, error.message());
+        }
+    }
+    environment["PATH"] = directory + ":" + path;
+    return {};
+}
+
+}  // namespace nl::cli
