@@ -89,6 +89,8 @@ struct Effects {
     std::set<Uuid> keep_allocs;
     /// The room on the disk is to be read soon: a DiskRoom follows.
     bool look_at_disk{};
+    /// Set when it changes: the part of their weight that items get, of model::kFullWeightScale.
+    std::optional<std::int64_t> item_weight_scale;
     /// What happened here, one line each, for the agent's log.
     std::vector<std::string> log;
 
@@ -96,7 +98,8 @@ struct Effects {
         return state.empty() && files.empty() && drivers.empty() && networks.empty() &&
                send.empty() && send_more.empty() && reads.empty() && cancelled.empty() &&
                credits.empty() && inputs.empty() && checks.empty() && scripts.empty() &&
-               vault.empty() && csi.empty() && !keep_only && !look_at_disk && log.empty();
+               vault.empty() && csi.empty() && !keep_only && !look_at_disk &&
+               !item_weight_scale && log.empty();
     }
 };
 

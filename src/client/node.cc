@@ -234,6 +234,7 @@ Effects Node::on(Event event, Now now) {
     serve_deferred(out);
     advance_csi(out);
     store_contact(out);
+    out.item_weight_scale = item_weights_.take_change(node_);
     // Any event sends it, because a tick can wait behind a long queue of them.
     if (session_ && now.instant >= heartbeat_due_) {
         heartbeat_due_ = now.instant + heartbeat_ttl_ / kHeartbeatsPerTtl;
@@ -655,6 +656,9 @@ void Node::after(AllocRunner& r, Effects& out) {
     }
     if (r.terminal()) {
         services_.remove_all(id);
+        item_weights_.remove(id);
+    } else {
+        item_weights_.add(r.alloc());
     }
     if (r.to_be_removed()) {
         remove_now(id, out);
@@ -746,6 +750,7 @@ void Node::remove_now(const Uuid& id, Effects& out) {
     waiting_.erase(id);
     held_.erase(id);
     leased_.erase(id);
+    item_weights_.remove(id);
     runners_.erase(at);
 }
 

@@ -13,6 +13,7 @@
 #include "base/uuid.h"
 #include "client/alloc/alloc_runner.h"
 #include "client/effects.h"
+#include "client/item_weight_scale.h"
 #include "client/local_state.h"
 #include "client/services/service_catalogue.h"
 #include "client/status_batcher.h"
@@ -260,6 +261,7 @@ private:
     Tickets tickets_;
     StatusBatcher batcher_;
     RecentEnvironments environments_;
+    ItemWeightScale item_weights_;
     /// Collected allocations whose last report is in the local state.
     std::set<Uuid> stored_reports_;
     ServiceBatcher services_;

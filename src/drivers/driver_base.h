@@ -19,6 +19,8 @@ public:
     void stats(const client::TaskId& id, Ticket ticket) override;
     /// Stops the threads that use the supervisor. Called before the supervisor client is destroyed.
     virtual void close() {}
+    /// Applies client::Effects::item_weight_scale. Only the driver of items has a use for it.
+    virtual void scale_item_weights(std::int64_t /*scale*/) {}
 
 protected:
     DriverBase(std::string name, EventSink sink) : name_(std::move(name)), sink_(std::move(sink)) {}

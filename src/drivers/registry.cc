@@ -101,6 +101,12 @@ Result<void> Registry::add_drivers() {
     return {};
 }
 
+void Registry::scale_item_weights(std::int64_t scale) {
+    for (const auto& driver : all_) {
+        driver->scale_item_weights(scale);
+    }
+}
+
 client::Driver* Registry::find(std::string_view name) const {
     const auto at = drivers_.find(name);
     return at == drivers_.end() ? nullptr : at->second;

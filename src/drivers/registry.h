@@ -31,6 +31,8 @@ public:
     client::Driver* find(std::string_view name) const;
     std::vector<std::string> names() const;
     Supervised& supervised() { return *supervised_; }
+    /// Passes client::Effects::item_weight_scale on to the drivers.
+    void scale_item_weights(std::int64_t scale);
     /// Sets up and tears down networks of allocations; answers come as `on_network`.
     NetworkManager& network() { return *network_; }
 

@@ -1,6 +1,7 @@
 // What the scheduler gave the task: cpu, memory, cores.
 
 #include "client/hooks/task_hooks.h"
+#include "model/runs/item_weight.h"
 #include "model/volume_backup.h"
 
 #include <algorithm>
@@ -42,7 +43,8 @@ public:
             c.spec.cores = at->second.cpu->reserved_cores;
             if (const auto& item = at->second.cpu->item_cores) {
                 c.spec.cores = item->cores;
-                c.spec.item_weight = item->weight;
+                // The driver scales the weights of all items together, as other tasks come and go.
+                c.spec.item_weight = model::full_item_weight(item->millicores);
             }
         }
         if (at->second.memory) {

@@ -5,6 +5,7 @@
 
 #include "base/value_access.h"
 #include "client/hooks/task_hooks.h"
+#include "model/runs/item_row.h"
 #include "model/runs/item_template.h"
 #include "model/runs/placeholders.h"
 #include "model/runs/submission_numbers.h"
@@ -14,25 +15,22 @@
 namespace nl::client {
 namespace {
 
-std::string with_placeholders_replaced(std::string_view word, std::string_view input) {
-    std::string out;
-    while (!word.empty()) {
-        const model::Placeholder* found = model::leading_placeholder(word);
-        out += found != nullptr ? found->value_for(input) : word.substr(0, 1);
-        word.remove_prefix(found != nullptr ? found->mark.size() : 1);
-    }
-    return out;
-}
-
-void pass_item_input(const std::string& input, TaskSpec& spec) {
+void pass_item_input(
+    const std::string& input, const std::vector<std::string>& columns, TaskSpec& spec
+) {
+    const std::vector<std::string> values = model::split_row(input, columns.size());
     for (const model::Placeholder& one : model::kPlaceholders) {
         spec.env[std::string(one.variable)] = one.value_for(input);
+        for (std::size_t column = 0; column < values.size(); ++column) {
+            const model::InputMark mark{.form = &one, .column = column};
+            spec.env[mark.variable()] = mark.value(input, values);
+        }
     }
     // A line for the shell is in `shell`, and refers to those variables instead.
     Value::List* args = spec.config.contains("args") ? spec.config["args"].as_list() : nullptr;
     for (Value& word : args != nullptr ? std::span(*args) : std::span<Value>()) {
         if (const std::string* text = word.as_string()) {
-            word = with_placeholders_replaced(*text, input);
+            word = model::with_input_values(*text, input, columns);
         }
     }
 }
@@ -117,8 +115,12 @@ public:
             .item_number = static_cast<std::uint64_t>(model::item_number(c.alloc)),
             .restarts = static_cast<std::uint64_t>(c.alloc.item_restarts) + c.earlier_attempts
         };
+        const std::vector<std::string> columns =
+            text_list_at(c.task.config, {model::kColumnsOption});
+        c.spec.config.erase(model::kColumnsOption);
         if (const std::string* input = c.alloc.run_item.as_string()) {
-            pass_item_input(*input, c.spec);
+            pass_item_input(*input, columns, c.spec);
+            facts.columns = columns.size();
             facts.input = *input;
         }
         expand_item_templates(facts, c.spec);

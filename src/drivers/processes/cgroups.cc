@@ -45,13 +45,25 @@ std::string group_folder(const CgroupRoot& root, const client::TaskId& id) {
     return fmt::format("{}/{}/{}", root.mount, root.parent, name);
 }
 
+std::string name_of_parent(const std::string& parent) {
+    const std::size_t first = parent.find_first_not_of('/');
+    return first == std::string::npos
+               ? kDefaultCgroupParent
+               : parent.substr(first, parent.find_last_not_of('/') + 1 - first);
+}
+
 }  // namespace
 
+std::string parent_core_limit(const std::string& parent) {
+    const bool is_v2 = std::filesystem::exists(std::string(kMount) + "/cgroup.controllers");
+    const std::string mount = std::string(kMount) + (is_v2 ? "" : "/cpuset");
+    const char* const file = is_v2 ? "/cpuset.cpus.effective" : "/cpuset.cpus";
+    const std::string cores = line_of(mount + "/" + name_of_parent(parent) + file);
+    return cores == line_of(mount + file) ? "" : cores;
+}
+
 CgroupRoot find_cgroups(const std::string& parent) {
-    const std::size_t first = parent.find_first_not_of('/');
-    const std::string name = first == std::string::npos
-                                 ? kDefaultCgroupParent
-                                 : parent.substr(first, parent.find_last_not_of('/') + 1 - first);
+    const std::string name = name_of_parent(parent);
     if (std::filesystem::exists(std::string(kMount) + "/cgroup.controllers")) {
         if (!can_make_groups(kMount)) {
             return {};
@@ -70,7 +82,9 @@ CgroupRoot find_cgroups(const std::string& parent) {
         const std::string cpuset = std::string(kMount) + "/cpuset";
         out.memory_nodes = line_of(cpuset + "/cpuset.mems");
         if (!out.memory_nodes.empty() && can_make_groups(cpuset)) {
-            out.cores = line_of(cpuset + "/cpuset.cpus");
+            // Every start writes these to the parent, and must not undo a limit there.
+            const std::string limit = parent_core_limit(parent);
+            out.cores = limit.empty() ? line_of(cpuset + "/cpuset.cpus") : limit;
             out.cpuset_mount = cpuset;
         }
         return out;

@@ -32,6 +32,9 @@ inline constexpr const char* kDefaultCgroupParent = "nomad.slice";
 /// "nomad.slice" or "/nomad".
 CgroupRoot find_cgroups(const std::string& parent);
 
+/// Returns the cores to which an administrator has limited the parent cgroup, or "".
+std::string parent_core_limit(const std::string& parent);
+
 /// Returns the place of tasks with TaskSpec::item_weight. It is next to the other tasks' parent, so
 /// that its weight also counts against a container engine's cgroups.
 CgroupRoot item_cgroups(CgroupRoot root);

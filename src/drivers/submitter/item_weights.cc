@@ -59,11 +59,20 @@ void ItemWeights::remove(const client::TaskId& id) {
     }
 }
 
+void ItemWeights::set_scale(std::int64_t scale) {
+    const std::scoped_lock lock(mutex_);
+    scale_ = scale;
+    if (!weights_.empty()) {
+        write_sum();
+    }
+}
+
 void ItemWeights::write_sum() const {
     std::int64_t sum = 0;
     for (const auto& [id, weight] : weights_) {
         sum += weight;
     }
+    sum = sum * scale_ / model::kFullWeightScale;
     const std::string file = weight_file("/" + root_.parent);
     std::ofstream out(file);
     out << std::clamp(sum, scale_of(root_).least, scale_of(root_).most) << std::flush;

@@ -141,7 +141,7 @@ StringMap SubmitterLimits::variables(const client::TaskSpec& task) const {
 }
 
 void SubmitterLimits::join(const client::TaskId& id, supervisor::SpawnSpec& process) const {
-    for (const char* controller : {"memory", "devices", "pids"}) {
+    for (const char* controller : {"memory", "devices", "pids", "blkio"}) {
         if (root_.mode == CgroupMode::V1 && io::exists(cgroup_of(id, controller))) {
             process.cgroups.push_back(cgroup_of(id, controller));
         }

@@ -11,6 +11,7 @@
 #include "drivers/processes/item_processes.h"
 #include "drivers/programs/launcher.h"
 #include "drivers/submitter/item_weights.h"
+#include "drivers/submitter/parent_limits.h"
 #include "drivers/submitter/task_limits.h"
 #include "drivers/submitter/team.h"
 #include "drivers/submitter/user_task_config.h"
@@ -96,6 +97,7 @@ public:
             // Items that share cores are outside that cgroup, so they would escape its limit.
             {model::kItemCoresAttribute, has_parent_limit(tasks().cgroups()) ? "false" : "true"},
             {model::kProofsAttribute, "true"},
+            {model::kItemRowsAttribute, "true"},
             {model::kSharesAttribute, group_.empty() ? "" : network_mount_points()},
         };
         std::erase_if(attributes, [](const auto& one) { return one.second.empty(); });
@@ -111,6 +113,8 @@ public:
             launch(task, ticket);
         }
     }
+
+    void scale_item_weights(std::int64_t scale) override { weights_.set_scale(scale); }
 
     void recover(const client::TaskHandle& handle, Ticket ticket) override {
         weights_.add(handle.id);
@@ -247,6 +251,9 @@ private:
         const SubmitterLimits& limits = task.item_weight > 0 ? item_limits_ : dedicated_limits_;
         limits.apply(task, spec);
         weights_.apply(task, spec);
+        if (task.item_weight > 0) {
+            copy_parent_limits(tasks().cgroups(), task.id, spec);
+        }
         set_log_files(task, spec);
         spec.has_lazy_logs = true;
         NL_TRY_VOID(add_submitter_variables(config.environment, limits.variables(task), spec));

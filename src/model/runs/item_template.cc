@@ -1,10 +1,11 @@
 #include "model/runs/item_template.h"
 
 #include "base/strings.h"
-#include "model/runs/placeholders.h"
+#include "model/runs/item_row.h"
 
 #include <charconv>
 #include <optional>
+#include <vector>
 
 namespace nl::model {
 namespace {
@@ -45,24 +46,31 @@ std::string literal_template(std::string_view text) {
     return strings::replace_all(text, "{", "{{");
 }
 
-std::string input_template(std::string_view text) {
+std::string input_template(std::string_view text, std::span<const std::string> columns) {
     std::string out;
-    while (!text.empty()) {
-        const Placeholder* found = leading_placeholder(text);
-        out += found != nullptr ? std::string(found->mark) : literal_template(text.substr(0, 1));
-        text.remove_prefix(found != nullptr ? found->mark.size() : 1);
+    for (std::size_t at = 0; at < text.size();) {
+        const std::optional<InputMark> mark = input_mark_at(text, at, columns);
+        if (!mark) {
+            out += literal_template(text.substr(at++, 1));
+            continue;
+        }
+        out += mark->column ? "{" + std::to_string(*mark->column + 1) : "{";
+        out += mark->form->mark.substr(1);
+        at += mark->length;
     }
     return out;
 }
 
 std::string expand_template(std::string_view text, const ItemFacts& facts) {
+    const std::vector<std::string> values = split_row(facts.input, facts.columns);
+    const std::vector<std::string> unnamed(facts.columns);
     std::string out;
     while (!text.empty()) {
         const std::size_t end = text.starts_with('{') ? text.substr(0, kTemplateMarkMax).find('}')
                                                       : std::string_view::npos;
         std::optional<std::string> value;
-        if (const Placeholder* found = leading_placeholder(text)) {
-            value = found->value_for(facts.input);
+        if (const auto mark = input_mark_at(text.substr(0, kTemplateMarkMax), 0, unnamed)) {
+            value = mark->value(facts.input, values);
         } else if (end != std::string_view::npos) {
             value = value_of_template_mark(text.substr(1, end - 1), facts);
         }

@@ -1,5 +1,7 @@
 #include "model/runs/submission.h"
 
+#include "base/value_access.h"
+#include "model/runs/item_row.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
 
@@ -65,6 +67,14 @@ Submission submission_of(const Job& job) {
             std::max<std::int64_t>(number_in_job_meta(job, kMaxFailuresMeta).value_or(0), 0);
     }
     out.runs_as_submitter = runs_as_submitter(group);
+    if (!out.is_submitted && !out.runs_as_submitter) {
+        return out;
+    }
+    for (const auto& [key, value] : job.meta) {
+        if (key.starts_with(kLabelMetaPrefix)) {
+            out.labels.emplace(key.substr(kLabelMetaPrefix.size()), value);
+        }
+    }
     if (!out.runs_as_submitter) {
         return out;
     }
@@ -72,11 +82,7 @@ Submission submission_of(const Job& job) {
     out.directory = submitter_option(group.tasks.front(), "directory");
     out.stdout_file = submitter_option(group.tasks.front(), "stdout_file");
     out.stderr_file = submitter_option(group.tasks.front(), "stderr_file");
-    for (const auto& [key, value] : job.meta) {
-        if (key.starts_with(kLabelMetaPrefix)) {
-            out.labels.emplace(key.substr(kLabelMetaPrefix.size()), value);
-        }
-    }
+    out.columns = text_list_at(group.tasks.front().config, {kColumnsOption});
     return out;
 }
 

@@ -11,6 +11,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <vector>
 
 namespace nl::model {
 
@@ -33,6 +34,8 @@ struct Submission {
     /// Templates (item_template.h) for the names of the output files, or "".
     std::string stdout_file{};
     std::string stderr_file{};
+    /// The names of the columns, if its inputs are rows (item_row.h).
+    std::vector<std::string> columns{};
     StringMap labels{};
 };
 

@@ -1,6 +1,7 @@
 #include "sched/place/submitter_items.h"
 
 #include "model/node_problems.h"
+#include "model/runs/item_weight.h"
 #include "model/runs/node_faults.h"
 #include "model/runs/submission.h"
 #include "model/runs/submitter.h"
@@ -13,12 +14,6 @@
 
 namespace nl::sched {
 namespace {
-
-/// The kernel divides the other tasks' weight of 1024 among the cores that they keep busy. An item
-/// therefore gets a fifth of its core next to one busy thread, and a third next to two.
-constexpr std::int64_t kWeightPerCore = 256;
-/// If other tasks reserve more cores than this, items weigh less in proportion.
-constexpr std::int64_t kContestedCoresMax = 2;
 
 const model::NodeFault* fault_on_node(
     const state::Snapshot& snapshot, const model::Job& job, const Uuid& node
@@ -66,12 +61,11 @@ void weigh_item_cores(
 ) {
     for (auto& [name, task] : resources.tasks) {
         if (task.cpu && task.cpu->item_cores) {
-            const std::int64_t usual_mhz =
-                std::max<std::int64_t>(cpu_per_core(node) * kContestedCoresMax, 1);
-            const std::int64_t weight =
-                kWeightPerCore * task.cpu->item_cores->millicores / model::kMillicoresPerCore;
-            task.cpu->item_cores->weight =
-                std::max<std::int64_t>(weight * usual_mhz / std::max(usual_mhz, used_mhz), 1);
+            task.cpu->item_cores->weight = model::scaled_item_weight(
+                model::full_item_weight(task.cpu->item_cores->millicores),
+                cpu_per_core(node),
+                used_mhz
+            );
         }
     }
 }

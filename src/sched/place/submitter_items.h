@@ -16,6 +16,7 @@ bool gives_item_cores(const state::Snapshot& snapshot, const model::Node& node);
 std::size_t item_capacity(const state::Snapshot& snapshot, const model::TaskGroup& group);
 
 /// Sets the weight of any model::ItemCores. `used_mhz` is what other tasks reserve on the node.
+/// Only nodes before release 0.6.0 apply it. Later ones follow their tasks instead.
 void weigh_item_cores(
     model::AllocatedResources& resources, const model::Node& node, std::int64_t used_mhz
 );

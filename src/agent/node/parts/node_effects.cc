@@ -28,6 +28,9 @@ void NodeEffects::carry_out(client::Effects effects) const {
         io::log_info("client", "{}", line);
     }
     store(effects);
+    if (effects.item_weight_scale) {
+        parts_.drivers->registry().scale_item_weights(*effects.item_weight_scale);
+    }
     for (const client::DriverCall& call : effects.drivers) {
         parts_.tasks->note(call);
         parts_.drivers->perform(call);

@@ -17,6 +17,20 @@
 namespace nl::agent {
 namespace {
 
+/// The scheduler pins items and tasks only to these, so they stay inside the parent cgroup's cores.
+std::string usable_reservable_cores(const ClientConfig& c) {
+    const std::string limit =
+        drivers::parent_core_limit(c.cgroup_parent.value_or(drivers::kDefaultCgroupParent));
+    const std::string given = c.reservable_cores.value_or("");
+    if (limit.empty() || given.empty()) {
+        return limit.empty() ? given : limit;
+    }
+    const std::vector<std::int64_t> allowed = drivers::parse_cpu_list(limit);
+    std::vector<std::int64_t> cores = drivers::parse_cpu_list(given);
+    std::erase_if(cores, [&](std::int64_t core) { return std::ranges::count(allowed, core) == 0; });
+    return cores.empty() ? limit : drivers::format_cpu_list(cores);
+}
+
 model::Node make_node(const NodeSetup& setup) {
     const ClientConfig& c = setup.options.config;
     model::Node node;
@@ -118,7 +132,7 @@ drivers::HostOptions host_options(const NodeSetup& setup) {
         .advertise_address = setup.options.http_address,
         .network_speed = c.network_speed.value_or(0),
         .reserved_cores = c.reserved ? c.reserved->cores.value_or("") : "",
-        .reservable_cores = c.reservable_cores.value_or(""),
+        .reservable_cores = usable_reservable_cores(c),
         .reserved_cpu_mhz = c.reserved ? c.reserved->cpu.value_or(0) : 0,
         .host_networks = std::move(networks),
         .use_smbios = !c.cpu_disable_dmidecode.value_or(false)
