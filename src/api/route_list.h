@@ -14,6 +14,8 @@
     ROWS(region_job_routes)       \
     ROWS(verdict_routes)          \
     ROWS(cluster_usage_routes)    \
+    ROWS(usage_history_routes)    \
+    ROWS(gpu_usage_routes)        \
     ROWS(explain_routes)          \
     ROWS(object_explain_routes)   \
     ROWS(job_restart_routes)      \

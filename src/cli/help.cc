@@ -42,7 +42,7 @@ constexpr auto kHelpSections = std::to_array<HelpSection>({
     {"", "Other commands", ""},
     {"", "For the gRPC batch queue", "log"},
     {"", "Not supported", "license recommendation"},
-    {"job", "Common commands", "run submit status logs restart scale stop start"},
+    {"job", "Common commands", "run submit status logs usage restart scale stop start"},
     {"job", "Job files", "init validate plan help import"},
     {"job", "Updates and versions", "rollback revert promote cancel history deployments tag"},
     {"job", "Batch work and workflows", "dispatch runs outputs again pause graph periodic backfill"

@@ -131,6 +131,7 @@ Registry make_registry() {
     NL_COMMANDS(add_snapshot_agent_commands);
 
     // top/
+    NL_COMMANDS(add_job_usage_commands);
     NL_COMMANDS(add_top_commands);
 
     // var/

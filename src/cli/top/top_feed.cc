@@ -16,6 +16,7 @@ Result<TopResponses> fetch_top_data(Api& api) {
             api.get_for_display({"verdicts"}, {{"kind", "node"}, {"per_page", verdicts_max}});
     }
     out.usage = api.get_for_display({"usage"});
+    out.gpus = api.get_for_display({"usage", "gpus"});
     return out;
 }
 

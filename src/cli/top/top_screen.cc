@@ -3,6 +3,7 @@
 #include "base/strings.h"
 #include "cli/output/one_line.h"
 #include "cli/output/verdict_view.h"
+#include "cli/top/gpu_table.h"
 
 #include <fmt/format.h>
 
@@ -147,6 +148,7 @@ void TopScreen::update(const TopResponses& responses) {
     parts_[kJobs] = with_uses("job", responses.jobs, Doc(responses.usage)["Jobs"]);
     parts_[kNodes] = with_uses("node", responses.nodes, Doc(responses.usage)["Nodes"]);
     disambiguate_names(parts_);
+    gpus_ = responses.gpus;
     problems_total_ = overview["ProblemsTotal"].integer();
     jobs_total_ = sum_of_counts(overview["Jobs"]);
     nodes_total_ = sum_of_counts(overview["Nodes"]);
@@ -319,6 +321,28 @@ TopScreen::Drawn TopScreen::draw_uses(const Ui& ui, Part part, std::size_t width
     return out;
 }
 
+std::vector<std::string> TopScreen::draw_gpus(
+    const Ui& ui, std::size_t width, std::size_t lines_max, WallTime now
+) const {
+    std::vector<std::string> cards = gpu_table(gpus_, now);
+    // The empty line, the title, one card and the count of the others.
+    constexpr std::size_t kGpuLinesMin = 4;
+    if (cards.empty() || lines_max < kGpuLinesMin) {
+        return {};
+    }
+    if (cards.size() >= lines_max) {
+        const std::size_t hidden = cards.size() - (lines_max - 2);
+        cards.resize(lines_max - 2);
+        cards.push_back(fmt::format("({} more)", hidden));
+    }
+    std::vector<std::string> out(1);
+    for (const std::string& line : cards) {
+        const std::string cut = one_line(line, width);
+        out.push_back("  " + (out.size() == 1 ? ui.bold(cut) : cut));
+    }
+    return out;
+}
+
 /// Appends as many lines as fit, including the selected entry. The last line counts the hidden
 /// entries.
 void TopScreen::add_part(
@@ -371,6 +395,9 @@ std::vector<std::string> TopScreen::lines(const Ui& ui, TerminalSize size, WallT
         fixed += needs[part] > 0 ? 2U : 0U;
     }
     const auto rows = static_cast<std::size_t>(std::max(size.rows, 0));
+    const std::vector<std::string> gpus =
+        draw_gpus(ui, width, rows == 0 ? SIZE_MAX : rows / 2, now);
+    fixed += gpus.size();
     const auto available_lines = rows == 0 ? needs : shares_of(needs, rows - std::min(rows, fixed));
     std::vector<std::string> out{headline(ui)};
     for (const Part part : {kProblems, kJobs, kNodes}) {
@@ -380,6 +407,7 @@ std::vector<std::string> TopScreen::lines(const Ui& ui, TerminalSize size, WallT
             add_part(part, drawn[part], available_lines[part], rows > 0, out);
         }
     }
+    out.insert(out.end(), gpus.begin(), gpus.end());
     return out;
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-// Renders `top` as lines of text: problems first, then jobs and nodes by usage. It tracks the sort
-// order and selection, and performs no I/O.
+// Renders `top` as lines of text: problems first, then jobs and nodes by usage, then GPUs. It
+// tracks the sort order and selection, and performs no I/O.
 
 #include "cli/alloc/terminal.h"
 #include "cli/output/format.h"
@@ -15,11 +15,13 @@ namespace nl::cli {
 
 /// The API responses that `top` displays; each is null if unavailable.
 struct TopResponses {
-    /// Responses from /v1/overview, /v1/verdicts (for jobs and for nodes) and /v1/usage.
+    /// Responses from /v1/overview, /v1/verdicts (for jobs and for nodes), /v1/usage and
+    /// /v1/usage/gpus.
     Value overview;
     Value jobs;
     Value nodes;
     Value usage;
+    Value gpus;
 };
 
 /// A line that can be selected.
@@ -62,6 +64,10 @@ private:
     std::string headline(const Ui& ui) const;
     Drawn draw_problems(const Ui& ui, std::size_t width, WallTime now) const;
     Drawn draw_uses(const Ui& ui, Part part, std::size_t width) const;
+    /// Returns an empty line, a title and the cards, in at most `lines_max` lines.
+    std::vector<std::string> draw_gpus(
+        const Ui& ui, std::size_t width, std::size_t lines_max, WallTime now
+    ) const;
     void add_part(
         Part part,
         const Drawn& drawn,
@@ -71,6 +77,7 @@ private:
     ) const;
 
     std::array<std::vector<TopEntry>, kParts> parts_;
+    Value gpus_;
     std::int64_t problems_total_ = 0;
     std::int64_t jobs_total_ = 0;
     std::int64_t nodes_total_ = 0;
