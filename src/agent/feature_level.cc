@@ -13,7 +13,8 @@ FeatureLevels feature_levels() {
         .item_records = state::kItemRecordsLevel,
         .spares = state::kSparesLevel,
         .submitter_jobs = state::kSubmitterJobsLevel,
-        .silent_programs = state::kLevelOfSilentPrograms
+        .silent_programs = state::kLevelOfSilentPrograms,
+        .array_repairs = state::kArrayRepairsLevel
     };
 }
 

@@ -13,6 +13,7 @@ struct FeatureLevels {
     std::int64_t spares{};
     std::int64_t submitter_jobs{};
     std::int64_t silent_programs{};
+    std::int64_t array_repairs{};
 };
 FeatureLevels feature_levels();
 

@@ -130,6 +130,9 @@ Registry make_registry() {
     NL_COMMANDS(add_operator_snapshot_state_commands);
     NL_COMMANDS(add_snapshot_agent_commands);
 
+    // submit/
+    NL_COMMANDS(add_job_wait_commands);
+
     // top/
     NL_COMMANDS(add_job_usage_commands);
     NL_COMMANDS(add_top_commands);

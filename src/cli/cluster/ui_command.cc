@@ -53,6 +53,14 @@ Result<std::string> place_of(Api& api, const std::string& typed) {
 }
 
 Result<int> open_page(Context& context, Api& api) {
+    if (api.settings().address.starts_with("unix://") && !context.on("show-url")) {
+        return failure(
+            "A browser cannot open {}, through which this command reaches the agent. For the web "
+            "interface, ask an administrator for a login from `user invite`, and pass the agent's "
+            "HTTP address with -address",
+            api.settings().address
+        );
+    }
     std::string secret;
     if (context.on("authenticate")) {
         NL_TRY_OR(

@@ -3,6 +3,8 @@
 #include "cli/output/one_line.h"
 #include "cli/requests/decode.h"
 #include "cli/requests/wait.h"
+#include "cli/submit/read_submission.h"
+#include "model/allocation/alloc_list_stub.h"
 #include "model/answers/item_responses.h"
 
 #include <algorithm>
@@ -15,10 +17,34 @@ namespace {
 constexpr Duration kItemExitTimeout = minutes(1);
 constexpr std::size_t kCancelledInputWidth = 200;
 
+/// Returns the names of the allocations of earlier versions that are stopping. The items of the
+/// newest run do not show them.
+Result<std::set<std::string>> exiting_in_earlier_runs(Api& api, const model::JobItems& items) {
+    std::set<std::string> out;
+    if (items.job_version == 0 || items.running > 0) {
+        return out;
+    }
+    NL_TRY(
+        const auto allocs,
+        decode_rows<model::AllocListStub>(api.get({"job", items.job_id, "allocations"}))
+    );
+    for (const model::AllocListStub& alloc : allocs) {
+        if (alloc.job_version < items.job_version && !model::is_terminal(alloc.client_status) &&
+            alloc.desired_status != model::AllocDesiredStatus::Run) {
+            out.insert(alloc.name);
+        }
+    }
+    return out;
+}
+
 }  // namespace
 
 Result<int> cancel_named_items(const Context& context, Api& api, const std::string& job) {
-    const std::vector<std::string> inputs = context.flags().list("item");
+    NL_TRY_OR(const Value spec, api.find_if_allowed({"job", job}), "Error cancelling items");
+    std::vector<std::string> inputs;
+    for (const std::string& typed : context.flags().list("item")) {
+        inputs.push_back(full_input(spec, typed));
+    }
     NL_TRY_OR(
         const model::ItemChanges reply,
         decode_response<model::ItemChanges>(api.put(
@@ -30,9 +56,13 @@ Result<int> cancel_named_items(const Context& context, Api& api, const std::stri
     );
     const std::set<std::int64_t> changed(reply.changed.begin(), reply.changed.end());
     const std::set<std::int64_t> unchanged(reply.unchanged.begin(), reply.unchanged.end());
+    std::set<std::string> exiting_earlier;
     const auto is_exiting = [&](const model::JobItem& item) {
         const std::int64_t index = item.index;
-        return item.stopping && (changed.contains(index) || unchanged.contains(index));
+        const bool is_stopping =
+            item.stopping ||
+            exiting_earlier.contains(fmt::format("{}.{}[{}]", job, item.group, index));
+        return is_stopping && (changed.contains(index) || unchanged.contains(index));
     };
     model::JobItems items;
     const WaitOptions options{.subject = "the cancellation", .timeout = kItemExitTimeout};
@@ -40,6 +70,11 @@ Result<int> cancel_named_items(const Context& context, Api& api, const std::stri
         NL_TRY_OR(
             items,
             decode_response<model::JobItems>(api.get({"job", job, "items"})),
+            "Error reading the cancelled items"
+        );
+        NL_TRY_OR(
+            exiting_earlier,
+            exiting_in_earlier_runs(api, items),
             "Error reading the cancelled items"
         );
         if (context.on("detach") || std::ranges::none_of(items.items, is_exiting)) {

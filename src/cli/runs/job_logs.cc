@@ -484,7 +484,8 @@ bool select_in_query(
 }
 
 Result<int> print_job_logs(Context& context, Api& api, std::vector<JobService> services) {
-    if (context.on("access") && !context.on("raw")) {
+    const bool is_plain = context.on("raw") || context.flags().given("item");
+    if (context.on("access") && !is_plain) {
         return print_access_log(context, api, !services.empty());
     }
     NL_TRY(Query query, job_logs_query(context));
@@ -502,7 +503,7 @@ Result<int> print_job_logs(Context& context, Api& api, std::vector<JobService> s
         }
         NL_TRY(services, std::move(named));
     }
-    if (context.on("raw")) {
+    if (is_plain) {
         return print_raw_logs(context, api, found->id, services);
     }
     if (select_in_query(context, services, query)) {
@@ -570,12 +571,19 @@ void add_job_logs_commands(Registry& registry) {
         .example("job logs -f -n 20 web")
         .example("job logs -since 12h -stderr web")
         .example("job logs -failed etl load")
+        .example("job logs -item data/b.csv fit-3fa9c2d1")
         .example("job logs -raw fit-3fa9c2d1 > all.csv")
         .bool_flag(
             "raw",
             "Print only the bytes of each item's standard output, from its latest attempt and in "
-            "the order of the inputs. It fails if any are missing. With -f, it waits for them, and "
-            "also shows their standard error."
+            "the order of the inputs. It fails if any are missing, or if an item has failed. With "
+            "-f, "
+            "it waits for them, and also shows their standard error."
+        )
+        .list_flag(
+            "item",
+            "Print only the output of the item with this input, from its latest attempt and "
+            "without prefixes."
         )
         .bool_flag("access", "Show the load balancer's access log instead.")
         .text_flag(

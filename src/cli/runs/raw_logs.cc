@@ -5,10 +5,12 @@
 #include "cli/output/one_line.h"
 #include "cli/output/tables.h"
 #include "cli/requests/decode.h"
+#include "cli/submit/item_files.h"
 #include "cli/submit/item_watcher.h"
 #include "cli/submit/read_submission.h"
 
 #include <algorithm>
+#include <set>
 
 namespace nl::cli {
 namespace {
@@ -24,7 +26,8 @@ public:
           id_(id),
           job_(job),
           submission_(read_submission(job)),
-          stream_(context.on("stderr") ? "stderr" : "stdout"),
+          stream_(context.on("stderr") && !context.on("stdout") ? "stderr" : "stdout"),
+          shows_both_(!context.on("raw") && context.on("stdout") == context.on("stderr")),
           watcher_(context, api, id, [&context](const std::string& line) {
               context.env().err(line + "\n");
           }) {}
@@ -32,9 +35,12 @@ public:
     /// `groups` is empty for all items.
     Result<int> run(const std::vector<std::string>& groups) {
         NL_TRY(items_, watcher_.all());
+        NL_TRY(const std::set<std::string> inputs, named_inputs());
         std::int64_t selected = 0;
         for (std::size_t position = 0; position < items_.items.size(); ++position) {
-            if (groups.empty() || std::ranges::count(groups, item_at(position).group) > 0) {
+            const model::JobItem& item = item_at(position);
+            if ((groups.empty() || std::ranges::count(groups, item.group) > 0) &&
+                (inputs.empty() || inputs.contains(input_of(item)))) {
                 NL_TRY_VOID(print_item(position));
                 ++selected;
             }
@@ -54,11 +60,69 @@ public:
         if (missing_ > kMissingOutputsNamedMax) {
             context_.error("The output of {} more is missing.", missing_ - kMissingOutputsNamedMax);
         }
-        return missing_ > 0 ? 1 : 0;
+        // Standard error is what one reads after a failure.
+        return missing_ > 0 || (failed_ > 0 && stream_ == "stdout") ? 1 : 0;
     }
 
 private:
     const model::JobItem& item_at(std::size_t position) const { return items_.items.at(position); }
+
+    /// An item's record has only the start of a long input.
+    std::string input_of(const model::JobItem& item) const {
+        const Doc inputs = job_["TaskGroups"].at(0)["Each"];
+        const Value& own = inputs.at(static_cast<std::size_t>(item.index)).value();
+        return submission_.is_array && own.as_string() != nullptr ? *own.as_string() : item.input;
+    }
+
+    Result<std::set<std::string>> named_inputs() const {
+        std::set<std::string> out;
+        for (const std::string& typed : context_.flags().list("item")) {
+            const std::string input = full_input(job_, typed);
+            const auto has_input = [&](const model::JobItem& item) {
+                return input_of(item) == input;
+            };
+            if (input.empty() || std::ranges::none_of(items_.items, has_input)) {
+                const std::string first = items_.items.empty() ? "" : item_at(0).input;
+                return failure(
+                    "job {} has no item with the input \"{}\"{}",
+                    id_,
+                    one_line(typed, kRawInputWidth),
+                    first.empty()
+                        ? ""
+                        : fmt::format(
+                              "; its first input is \"{}\"", one_line(first, kRawInputWidth)
+                          )
+                );
+            }
+            out.insert(input);
+        }
+        return out;
+    }
+
+    /// Returns the template of the file that has the stream instead of a log, or "".
+    const std::string& file_of(std::string_view stream) const {
+        return stream == "stdout" ? submission_.stdout_file : submission_.stderr_file;
+    }
+
+    Result<void> copy_file(const model::JobItem& item, std::string_view stream, const LogSink& sink)
+        const {
+        const std::string path = item_file_path(submission_, file_of(stream), item, input_of(item));
+        return copy_item_file(submission_, path, std::nullopt, sink);
+    }
+
+    void print_errors(const model::JobItem& item, const std::string& task) {
+        if (file_of("stderr").empty() && !has_relayed_) {
+            // A node retains no empty logs, so a missing one is no error.
+            LogCursor cursor({item.alloc_id.str(), task, "stderr"});
+            static_cast<void>(cursor.copy(context_.env(), api_, false, context_.env().err));
+        } else if (!file_of("stderr").empty() && file_of("stderr") != file_of("stdout")) {
+            if (const auto copied = copy_file(item, "stderr", context_.env().err); !copied) {
+                context_.ui().warn(
+                    fmt::format("Standard error is missing: {}.", copied.error().message)
+                );
+            }
+        }
+    }
 
     Result<std::string> task_of(const model::JobItem& item) const {
         for (const Doc group : job_["TaskGroups"].list()) {
@@ -66,9 +130,8 @@ private:
                 continue;
             }
             const Doc first = group["Tasks"].at(0);
-            const std::string& file =
-                stream_ == "stdout" ? submission_.stdout_file : submission_.stderr_file;
-            if (!file.empty()) {
+            const std::string& file = file_of(stream_);
+            if (!file.empty() && !context_.flags().given("item")) {
                 return failure(
                     "job {} writes that output to \"{}\" in {}: read the files instead",
                     id_,
@@ -91,6 +154,7 @@ private:
     Result<void> print_item(std::size_t position) {
         NL_TRY(const std::string task, task_of(item_at(position)));
         std::optional<Result<void>> printed;
+        has_relayed_ = false;
         if (context_.on("f")) {
             NL_TRY(printed, follow(position, task));
         }
@@ -98,7 +162,10 @@ private:
         if (!printed) {
             printed = print_attempt(item, task);
         }
-        failed_ += item.has_ended() && item.outcome != "succeeded" ? 1 : 0;
+        if (shows_both_ && item.start_time != 0) {
+            print_errors(item, task);
+        }
+        failed_ += context_.on("raw") && item.has_ended() && item.outcome != "succeeded" ? 1 : 0;
         if (!*printed && ++missing_ <= kMissingOutputsNamedMax) {
             context_.error(
                 "The output of {} is missing: {}.",
@@ -127,7 +194,8 @@ private:
             const bool has_started = item.outcome == "running" && item.start_time != 0;
             if (has_started && item.alloc_id.str() != followed) {
                 relay.reset();
-                if (copied == 0) {
+                if (copied == 0 && file_of(stream_).empty()) {
+                    has_relayed_ = true;
                     followed = item.alloc_id.str();
                     relay = std::make_unique<LogRelay>(
                         context_,
@@ -182,12 +250,23 @@ private:
         return {};
     }
 
+    Result<void> check_has_ended(const model::JobItem& item) const {
+        if (context_.on("raw") && !item.has_ended()) {
+            return failure("it is still running; pass -f to wait for it");
+        }
+        return {};
+    }
+
     Result<void> print_attempt(const model::JobItem& item, const std::string& task) {
         if (item.outcome == "waiting") {
             return failure("it has yet to run; pass -f to wait for it");
         }
         if (item.start_time == 0) {
             return failure("it has not started");
+        }
+        if (!file_of(stream_).empty()) {
+            NL_TRY_VOID(copy_file(item, stream_, context_.env().out));
+            return check_has_ended(item);
         }
         // A node retains no empty logs, and a log may begin with an attempt that a reboot ended.
         const std::optional<std::int64_t> size = size_of_output(item);
@@ -204,9 +283,7 @@ private:
             return failure("a node keeps only the newest log files; write large output with -stdout"
             );
         }
-        if (!item.has_ended()) {
-            return failure("it is still running; pass -f to wait for it");
-        }
+        NL_TRY_VOID(check_has_ended(item));
         return check_size(item, copied);
     }
 
@@ -216,10 +293,14 @@ private:
     const Doc job_;
     const model::Submission submission_;
     const std::string stream_;
+    /// Standard error is copied too, to standard error.
+    const bool shows_both_;
     ItemWatcher watcher_;
     model::JobItems items_;
     std::int64_t missing_{};
     std::int64_t failed_{};
+    /// Standard error of the current item has been shown while it ran.
+    bool has_relayed_{};
 };
 
 }  // namespace
@@ -227,24 +308,27 @@ private:
 Result<int> print_raw_logs(
     const Context& context, Api& api, const std::string& id, const std::vector<JobService>& services
 ) {
+    const char* const mode = context.on("raw") ? "-raw" : "-item";
     for (const char* flag : {"since", "n", "timestamps", "failed", "access"}) {
         if (context.flags().given(flag)) {
             return failure(
-                "-raw prints all of the output as it is, so it cannot be combined with -{}", flag
+                "{} prints all of the output as it is, so it cannot be combined with -{}",
+                mode,
+                flag
             );
         }
     }
-    if (context.on("stdout") && context.on("stderr")) {
+    if (context.on("raw") && context.on("stdout") && context.on("stderr")) {
         return failure("-raw prints one stream, so pass only one of -stdout and -stderr");
     }
     NL_TRY_OR(const Value job, api.get({"job", id}), "Error reading job \"{}\"", id);
     if (Doc(job)["Type"].text() != "batch") {
-        return failure("-raw is for batch jobs; for one instance of {}, use `alloc logs`", id);
+        return failure("{} is for batch jobs; for one instance of {}, use `alloc logs`", mode, id);
     }
     std::vector<std::string> groups;
     for (const JobService& service : services) {
         if (!service.is_whole_group) {
-            return failure("With -raw, select the task \"{}\" with -task", service.name);
+            return failure("With {}, select the task \"{}\" with -task", mode, service.name);
         }
         groups.push_back(service.group);
     }

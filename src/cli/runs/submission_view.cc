@@ -7,7 +7,7 @@
 #include "cli/requests/decode.h"
 #include "cli/submit/read_submission.h"
 #include "model/answers/item_responses.h"
-#include "model/runs/placeholders.h"
+#include "model/runs/item_row.h"
 
 #include <algorithm>
 
@@ -22,13 +22,23 @@ std::string without_controls(std::string_view text) {
 }
 
 /// Undoes the replacement of placeholders by variables.
-std::string with_placeholders(std::string text) {
-    for (const model::Placeholder& one : model::kPlaceholders) {
+std::string with_placeholders(std::string text, const std::vector<std::string>& columns) {
+    const auto restore = [&](const model::InputMark& one, const std::string& name) {
+        const std::string variable = one.variable();
+        const std::string mark = fmt::format("{{{}{}", name, one.form->mark.substr(1));
         for (const std::string& reference :
-             {fmt::format("'\"${}\"'", one.variable),
-              fmt::format("\"${}\"", one.variable),
-              fmt::format("${{{}}}", one.variable)}) {
-            text = strings::replace_all(text, reference, one.mark);
+             {fmt::format("'\"${}\"'", variable),
+              fmt::format("\"${}\"", variable),
+              fmt::format("${{{}}}", variable)}) {
+            text = strings::replace_all(text, reference, mark);
+        }
+    };
+    for (const model::Placeholder& form : model::kPlaceholders) {
+        restore({.form = &form}, "");
+        for (std::size_t column = 0; column < columns.size(); ++column) {
+            restore(
+                {.form = &form, .column = column}, columns[column].empty() ? "1" : columns[column]
+            );
         }
     }
     return text;
@@ -45,7 +55,7 @@ std::string submitted_command(const model::Submission& submission, Doc config) {
         words.push_back(word.text());
     }
     for (std::string& word : words) {
-        word = submission.is_array ? with_placeholders(word) : word;
+        word = submission.is_array ? with_placeholders(word, submission.columns) : word;
         word = is_here ? word : strings::replace_all(word, "$${", "${");
     }
     constexpr std::ptrdiff_t kShellWords = 3;
@@ -59,10 +69,10 @@ std::string submitted_command(const model::Submission& submission, Doc config) {
         words.erase(words.begin(), words.begin() + kShellWords + 1);
     }
     for (std::string& word : words) {
-        std::string bare = word;
-        for (const model::Placeholder& one : model::kPlaceholders) {
-            bare = strings::replace_all(bare, one.mark, "x");
-        }
+        const std::string row = model::join_row(
+            std::vector<std::string>(std::max<std::size_t>(submission.columns.size(), 1), "x")
+        );
+        const std::string bare = model::with_input_values(word, row, submission.columns);
         word = shell_word(bare) == bare ? word : shell_quote(word);
     }
     if (config["has_script"].flag() && !words.empty()) {

@@ -3,9 +3,11 @@
 #include "base/strings.h"
 #include "cli/requests/decode.h"
 #include "cli/submit/here_placement.h"
+#include "cli/submit/item_command.h"
 #include "cli/submit/shared_directories.h"
 #include "cli/submit/submitter_environment.h"
 #include "io/directory_identity.h"
+#include "model/runs/item_row.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
 
@@ -22,12 +24,6 @@ namespace {
 /// As in Slurm. It is also the most that a node allows by default.
 constexpr Duration kItemGracePeriod = seconds(30);
 
-bool mentions_input(const std::string& word) {
-    return std::ranges::any_of(model::kPlaceholders, [&](const model::Placeholder& one) {
-        return word.contains(one.mark) || word.contains(one.variable);
-    });
-}
-
 Value::Map here_command(const Context& context, const HereOptions& options) {
     std::vector<std::string> words = options.command;
     if (!options.script.empty()) {
@@ -38,24 +34,22 @@ Value::Map here_command(const Context& context, const HereOptions& options) {
         return {{"shell", Value::List(words.begin(), words.end())}};
     }
     const bool is_array = !options.inputs.empty();
-    const bool appends_input = is_array && std::ranges::none_of(words, mentions_input);
+    const InputSyntax syntax{.columns = options.columns};
+    if (is_array) {
+        words = with_appended_input(std::move(words), syntax);
+    }
     if (words.size() == 1) {
         // Other shells drop exported functions.
         const bool uses_bash = context.env().variable("SHELL").value_or("").ends_with("/bash") ||
                                !context.env().variables_with_prefix("BASH_FUNC_").empty();
-        const std::string line =
-            appends_input ? std::string(strings::trim_right(words[0])) + " {}" : words[0];
         return {
             {"shell",
              Value::List{
                  uses_bash ? "bash" : "/bin/sh",
                  "-c",
-                 is_array ? with_input_references(line, model::kPlaceholders) : line
+                 is_array ? with_input_references(words[0], syntax) : words[0]
              }}
         };
-    }
-    if (appends_input) {
-        words.emplace_back("{}");
     }
     Value::Map out{{"args", Value::List(words.begin(), words.end())}};
     if (context.env().variable("BASH_FUNC_" + words[0] + "%%")) {
@@ -124,6 +118,9 @@ void add_optional_config(const HereOptions& options, Value::Map& config) {
             variables[name] = text;
         }
         config["variables"] = std::move(variables);
+    }
+    if (!options.columns.empty()) {
+        config[model::kColumnsOption] = Value::List(options.columns.begin(), options.columns.end());
     }
     if (options.has_session) {
         config["has_session"] = true;
@@ -197,7 +194,9 @@ Value here_job(const Context& context, const HereOptions& options, const HerePla
     }
     Value job = Value::Map{
         {"ID",
-         new_submission_id(options.script.empty() ? options.command : std::vector<std::string>())},
+         new_submission_id(
+             options.script.empty() ? options.command : std::vector<std::string>(), options.name
+         )},
         {"Type", "batch"},
         {"NodePool", placement.node_pool},
         {"Constraints", placement.constraints},

@@ -16,7 +16,6 @@ constexpr std::int64_t kSpareMemoryMb = 512;
 constexpr std::int64_t kSpareMemoryDivisor = 4;
 /// The defaults and the minimum of any task.
 constexpr std::int64_t kTaskMemoryMb = 300;
-constexpr std::int64_t kTaskDiskMb = 300;
 constexpr std::int64_t kTaskMemoryMbMin = 10;
 constexpr std::int64_t kNoItemLimit = std::numeric_limits<std::int32_t>::max();
 
@@ -124,14 +123,14 @@ std::string unreachable_parallelism(
     const model::Task& task = group.tasks.at(0);
     const model::Resources resources = task.resources ? *task.resources : model::Resources{};
     const std::int64_t wanted = std::min(group.max_parallel, std::ssize(Doc(group.each).list()));
-    const std::int64_t disk_mb = group.ephemeral_disk ? group.ephemeral_disk->size_mb : 0;
-    constexpr std::array kFlags{"-cpus", "-memory", "-disk", "-gpus"};
+    constexpr std::array kFlags{"-cpus", "-memory", "-gpus"};
     // How many items would fit if only the resource of each flag counted, and how many do.
     std::array<std::int64_t, kFlags.size()> by_flag{};
     std::array<bool, kFlags.size()> is_tightest{};
     std::int64_t total = 0;
     std::int64_t cores = 0;
     for (const model::SubmitterNode& node : nodes) {
+        // Servers that do not report the disk do not report the GPUs either.
         if (!takes_items(node) || !node.free_disk_mb) {
             continue;
         }
@@ -140,7 +139,6 @@ std::string unreachable_parallelism(
             items_within(node.free_cores, resources.cores) *
                 (fraction > 0 ? model::kMillicoresPerCore / fraction : 1),
             items_within(node.free_memory_mb, resources.memory_mb),
-            items_within(*node.free_disk_mb, disk_mb > 0 ? disk_mb : kTaskDiskMb),
             items_within(node.gpus, resources.devices.empty() ? 0 : resources.devices.front().count)
         };
         const std::int64_t least = std::ranges::min(fits);

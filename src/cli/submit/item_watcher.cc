@@ -3,6 +3,7 @@
 #include "base/strings.h"
 #include "cli/output/tables.h"
 #include "cli/requests/decode.h"
+#include "model/runs/submitter.h"
 
 #include <algorithm>
 
@@ -103,6 +104,25 @@ Result<std::optional<model::QueuedJob>> ItemWatcher::queue_entry() {
     return found == entries.end() ? std::nullopt : std::optional(*found);
 }
 
+void ItemWatcher::mention_own_array(const model::QueuedJob& own) {
+    if (own.allocations != 1 || own.position <= 1 || std::exchange(has_mentioned_array_, true)) {
+        return;
+    }
+    for (const model::QueuedJob& other :
+         for_display(decode_rows<model::QueuedJob>(api_.get_for_display({"queue", "jobs"})))) {
+        if (model::is_member_namespace(own.namespace_) && other.namespace_ == own.namespace_ &&
+            other.allocations > 1 && other.position < own.position) {
+            report_(fmt::format(
+                "Your array {1} is ahead of it. To let this job go first: {0} job pause {1}, and "
+                "later the same with -end.",
+                context_.program(),
+                other.job_id
+            ));
+            return;
+        }
+    }
+}
+
 Result<void> ItemWatcher::explain_wait(const model::JobItems& items) {
     const WallTime now = context_.env().now();
     has_started_ = has_started_ || items.running > 0;
@@ -128,6 +148,7 @@ Result<void> ItemWatcher::explain_wait(const model::JobItems& items) {
         report_(
             fmt::format("Waiting in the queue (position {}) for {}.", entry->position, reported_)
         );
+        mention_own_array(*entry);
     }
     if (!is_unable_to_fit(entry)) {
         unable_since_.reset();

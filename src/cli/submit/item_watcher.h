@@ -34,6 +34,8 @@ public:
 private:
     /// Returns the job's entry in the queue, if it has one.
     Result<std::optional<model::QueuedJob>> queue_entry();
+    /// A shell or a test of a fix would otherwise wait for all items of its own user.
+    void mention_own_array(const model::QueuedJob& own);
     Result<void> explain_wait(const model::JobItems& items);
 
     const Context& context_;
@@ -45,6 +47,7 @@ private:
     std::optional<WallTime> next_queue_check_;
     std::optional<WallTime> unable_since_;
     bool has_started_{};
+    bool has_mentioned_array_{};
     std::string reported_;
 };
 

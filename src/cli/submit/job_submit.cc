@@ -1,6 +1,8 @@
 // `job submit` runs a command, or a command for each of many inputs, as an ordinary batch job.
 
+#include "agent/feature_level.h"
 #include "api/images/manifest.h"
+#include "base/shell_quote.h"
 #include "base/strings.h"
 #include "cli/batch_queue/batch_queue.h"
 #include "cli/context.h"
@@ -10,6 +12,8 @@
 #include "cli/submit/here_job.h"
 #include "cli/submit/here_limits.h"
 #include "cli/submit/here_placement.h"
+#include "cli/submit/input_notices.h"
+#include "cli/submit/item_command.h"
 #include "cli/submit/item_session.h"
 #include "cli/submit/output_files.h"
 #include "cli/submit/shared_directories.h"
@@ -20,6 +24,7 @@
 #include "cli/submit/submitter_environment.h"
 #include "drivers/files/file_times.h"
 #include "expr/capture_adapter.h"
+#include "model/runs/item_template.h"
 #include "model/runs/submitted.h"
 
 #include <algorithm>
@@ -31,6 +36,14 @@ namespace {
 
 /// The repository of all uploads. Jobs refer to them by digest.
 constexpr const char* kSubmissionImageName = "submitted";
+
+constexpr std::size_t kSubmissionNameLengthMax = 64;
+
+/// The ID is a part of paths and of host names.
+bool is_submission_name(const std::string& name) {
+    return name.size() <= kSubmissionNameLengthMax &&
+           expr::contains_match(name, "^[A-Za-z0-9][A-Za-z0-9_.-]*$");
+}
 
 std::string first_given_flag(const Context& context, std::initializer_list<const char*> flags) {
     const auto* const found =
@@ -73,11 +86,15 @@ std::string submitted_command_problem(const Context& context) {
 std::string here_flags_problem(const Context& context) {
     if (!context.on("here")) {
         const std::string flag =
-            first_given_flag(context, {"each-line", "node", "stdout", "stderr"});
+            first_given_flag(context, {"each-line", "each-row", "node", "stdout", "stderr"});
         return flag.empty() ? "" : fmt::format("Flag -{} requires -here", flag);
     }
     if (context.flags().given("each") && context.flags().given("each-line")) {
         return "Flag -each cannot be combined with -each-line";
+    }
+    if (const std::string other = first_given_flag(context, {"each", "each-line"});
+        !other.empty() && context.flags().given("each-row")) {
+        return fmt::format("Flag -{} cannot be combined with -each-row", other);
     }
     const std::string flag =
         first_given_flag(context, {"upload", "collect", "to", "disk", "image", "driver", "print"});
@@ -113,9 +130,19 @@ std::string submit_usage_problem(const Context& context) {
                 "Flag -print submits nothing, so it cannot be combined with -{}", flag
             );
         }
-        if (context.flags().given("max-parallel") &&
-            first_given_flag(context, {"each", "each-line"}).empty()) {
-            return "Flag -max-parallel requires -each";
+        if (context.on("print") && context.on("dry-run")) {
+            return "Flag -print cannot be combined with -dry-run";
+        }
+        if (const std::string flag = first_given_flag(context, {"max-parallel", "max-failures"});
+            !flag.empty() && first_given_flag(context, {"each", "each-line", "each-row"}).empty()) {
+            return fmt::format("Flag -{} requires -each", flag);
+        }
+        if (context.flags().given("name") && !is_submission_name(context.text("name"))) {
+            return fmt::format(
+                "Flag -name takes up to {} letters, digits and \"-_.\", and begins with a letter "
+                "or digit",
+                kSubmissionNameLengthMax
+            );
         }
         return submitted_command_problem(context);
     }
@@ -123,6 +150,9 @@ std::string submit_usage_problem(const Context& context) {
         context,
         {"each",
          "each-line",
+         "each-row",
+         "name",
+         "dry-run",
          "node",
          "upload",
          "collect",
@@ -144,6 +174,7 @@ std::string submit_usage_problem(const Context& context) {
              "disk",
              "retries",
              "max-parallel",
+             "max-failures",
              "after",
              "after-any"}
         );
@@ -281,10 +312,13 @@ void warn_of_parallel_syntax(const Context& context) {
     // ${1} is the shell's, and [0-9]{1} is a part of a regular expression.
     const std::string mark =
         expr::first_capture(line, R"((?:^|[^$\])])(\{(?:1(?:\.|/|//|/\.)?|//|#|%)\}))");
-    if (!mark.empty()) {
+    // With -each-row, the table's own checks cover the columns.
+    const bool is_column =
+        context.flags().given("each-row") && mark.starts_with("{1") && mark != "{1//}";
+    if (!mark.empty() && !is_column) {
         context.ui().warn(fmt::format(
             "The command gets {} as it is. With -each or -each-line, {{}} stands for the whole "
-            "input.",
+            "input. For columns, use -here -each-row FILE.",
             mark
         ));
     }
@@ -349,13 +383,82 @@ void add_predecessors(const Context& context, Value& job) {
     }
 }
 
+/// Older servers would store the limit of an isolated job, and ignore it.
+Result<void> check_failure_limit_is_known(Api& api, const model::Submission& submission) {
+    if (submission.max_failures == 0) {
+        return {};
+    }
+    NL_TRY_OR(
+        const Value upgrade, api.find_if_allowed({"operator", "upgrade"}), "Error submitting job"
+    );
+    if (!upgrade.is_null() &&
+        Doc(upgrade)["FeatureLevel"].integer() < agent::feature_levels().array_repairs) {
+        return failure(
+            "-max-failures needs this release on the servers, and then `cluster upgrade -finalize`"
+        );
+    }
+    return {};
+}
+
+/// The same for a token that may not read the feature level, once the job exists.
+Result<void> check_failure_limit_is_applied(Api& api, const SubmittedJob& submitted) {
+    const model::Submission submission = model::submission_of(submitted.spec);
+    if (submission.max_failures == 0 || submission.runs_as_submitter) {
+        return {};
+    }
+    const std::string& id = submitted.spec.id;
+    NL_TRY_OR(
+        const model::JobItems items,
+        decode_response<model::JobItems>(
+            api.find_if_allowed({"job", id, "items"}, {{"summary", "true"}})
+        ),
+        "Error checking the limit of job \"{}\"",
+        id
+    );
+    if (items.status.empty() || items.max_failures > 0) {
+        return {};
+    }
+    NL_TRY_VOID_OR(api.remove({"job", id}), "Error stopping job \"{}\", which has no limit", id);
+    return failure(
+        "the servers are too old for -max-failures, so job \"{}\" was stopped: upgrade them", id
+    );
+}
+
+model::JobItems counts_for_display(Api& api, const std::string& id) {
+    return for_display(decode_response<model::JobItems>(
+        api.get_for_display({"job", id, "items"}, {{"summary", "true"}})
+    ));
+}
+
+/// A change that the servers cannot apply to the running version starts a run that waits for it.
+void announce_pause(const Context& context, Api& api, const model::JobItems& before) {
+    if (before.running == 0 ||
+        counts_for_display(api, before.job_id).job_version <= before.job_version) {
+        return;
+    }
+    const bool changes_order = !first_given_flag(context, {"after", "after-any"}).empty();
+    context.ui().warn(fmt::format(
+        "The array pauses: no item starts, and its counts show none, until its {} ended.{}",
+        before.running == 1 ? "running item has"
+                            : fmt::format("{} running items have", before.running),
+        changes_order
+            ? ""
+            : " Once the servers' upgrade to this release is final, new limits apply at once."
+    ));
+}
+
 Result<int> register_submitted_job(
     const Context& context, Api& api, Value job, std::string directory, Value::Map request
 ) {
     add_predecessors(context, job);
     NL_TRY(const SubmittedJob submitted, submitted_job_of(std::move(job), std::move(directory)));
     request["Job"] = submitted.job;
-    const bool is_here = model::submission_of(submitted.spec).runs_as_submitter;
+    const model::Submission submission = model::submission_of(submitted.spec);
+    NL_TRY_VOID(check_failure_limit_is_known(api, submission));
+    const bool resumes_array = request.contains("Resume") && submission.is_array;
+    const model::JobItems before =
+        resumes_array ? counts_for_display(api, submitted.spec.id) : model::JobItems{};
+    const bool is_here = submission.runs_as_submitter;
     if (is_here) {
         warn_of_unreachable_parallelism(context, api, submitted.spec);
     }
@@ -375,6 +478,8 @@ Result<int> register_submitted_job(
     if (!reply.warnings.empty()) {
         context.ui().warn(reply.warnings);
     }
+    NL_TRY_VOID(check_failure_limit_is_applied(api, submitted));
+    announce_pause(context, api, before);
     return context.on("wait") ? wait_for_submitted_job(context, api, submitted)
                               : leave_submitted_job(context, api, submitted);
 }
@@ -389,6 +494,8 @@ Result<int> submit_here(
     HereOptions options{
         .command = context.arguments(),
         .inputs = files.inputs,
+        .columns = files.columns,
+        .name = context.text("name"),
         .directory = files.directory,
         .environment = added,
         .limits = limits,
@@ -398,9 +505,33 @@ Result<int> submit_here(
     options.environment.merge(current_environment(context));
     NL_TRY(options.files, read_output_flags(context, files));
     NL_TRY(HereRequest here, prepare_here_job(context, api, options));
+    record_input_patterns(context, api, here.job);
     warn_of_ignored_environment(context, added);
     NL_TRY_VOID(write_proof(here.proof));
     return register_submitted_job(context, api, std::move(here.job), ".", std::move(here.request));
+}
+
+/// It needs no cluster, and checks the same files as a submission.
+Result<int> print_item_commands(const Context& context, const SubmittedFiles& files) {
+    const std::vector<std::string>& command = context.arguments();
+    const InputSyntax syntax =
+        context.on("here") ? InputSyntax{.columns = files.columns} : InputSyntax::isolated();
+    NL_TRY(const ItemFiles names, read_output_flags(context, files));
+    for (std::size_t item = 0; item < std::max<std::size_t>(files.inputs.size(), 1); ++item) {
+        const std::string input = files.inputs.empty() ? "" : files.inputs[item];
+        const model::ItemFacts facts{.input = input, .columns = files.columns.size()};
+        const std::string out = model::expand_template(names.out, facts);
+        const std::string err = model::expand_template(names.err, facts);
+        std::string line =
+            files.inputs.empty() ? shell_line_of(command) : command_of_item(command, input, syntax);
+        if (command.size() == 1 && !(out + err).empty()) {
+            line = fmt::format("( {} )", line);
+        }
+        line += out.empty() ? "" : " > " + shell_word(out);
+        line += err.empty() ? "" : err == out ? " 2>&1" : " 2> " + shell_word(err);
+        context.ui().raw(line + "\n");
+    }
+    return 0;
 }
 
 Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
@@ -408,10 +539,18 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
     if (!environment) {
         return context.usage_error(environment.error().message);
     }
+    // It comes first, because it also explains a pattern that matches nothing yet.
+    warn_of_early_inputs(context);
     NL_TRY(const SubmittedFiles files, select_submitted_files(context));
-    NL_TRY(Api* const api, context.api());
     warn_of_slurm_directives(context);
     warn_of_parallel_syntax(context);
+    if (!context.on("here")) {
+        warn_of_other_placeholders(context);
+    }
+    if (context.on("dry-run")) {
+        return print_item_commands(context, files);
+    }
+    NL_TRY(Api* const api, context.api());
     if (context.on("here")) {
         return submit_here(context, *api, files, *environment, limits);
     }
@@ -420,7 +559,7 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
         .command = context.arguments(),
         .inputs = files.inputs,
         .collect = files.collect,
-        .id = new_submission_id(context.arguments()),
+        .id = new_submission_id(context.arguments(), context.text("name")),
         .driver = driver,
         .image = context.text("image"),
         .limits = limits,
@@ -433,7 +572,6 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
     }
     warn_of_ignored_environment(context, *environment);
     warn_of_unenforced_memory(context, *api, driver);
-    warn_of_other_placeholders(context);
     NL_TRY(const std::string file, submission_file(submission));
     if (context.on("print")) {
         context.ui().raw(file);
@@ -444,6 +582,7 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
         directory = strings::clean_path(context.text("upload"));
     }
     NL_TRY(Value job, submission_job(context, submission, file));
+    record_input_patterns(context, *api, job);
     for (const auto& [field, value] :
          {std::pair("Namespace", api->settings().namespace_),
           std::pair("Region", api->settings().region)}) {
@@ -470,8 +609,7 @@ Result<SubmittedJob> read_submitted_job(const Context& context, Api& api, const 
     );
     const model::Job& job = out.spec;
     const bool launches_children = !job.dispatched && (job.periodic || job.parameterized_job);
-    if (job.type != "batch" || launches_children || job.task_groups.size() != 1 ||
-        out.group().tasks.size() != 1) {
+    if (job.type != "batch" || launches_children || !out.has_one_task()) {
         return failure(
             "Job \"{}\" is not a batch job with one task, as `job submit` creates them", id
         );
@@ -512,9 +650,14 @@ Result<int> run_cluster_job_submit(Context& context) {
     if (mode == "attach") {
         return wait_for_submitted_job(context, *api, submitted);
     }
-    if (limits->millicores && !model::submission_of(submitted.spec).runs_as_submitter) {
+    const model::Submission submission = model::submission_of(submitted.spec);
+    if (limits->millicores && !submission.runs_as_submitter) {
         return context.usage_error(needs_here);
     }
+    if (limits->max_failures && !(submission.is_submitted && submission.is_array)) {
+        return context.usage_error("Flag -max-failures requires an array of `job submit`");
+    }
+    mention_new_matches(context, submitted);
     NL_TRY_VOID_OR(await_stopped_items(context, *api, submitted), "Error reading the items");
     NL_TRY_VOID_OR(
         discard_lost_results(context, *api, submitted), "Error checking the earlier results"
@@ -564,6 +707,7 @@ void add_job_submit_commands(Registry& registry) {
         .example(
             "job submit -wait -upload . -each 'data/*.csv' -collect 'out/*' -- python3 fit.py {}"
         )
+        .example("job submit -here -dry-run -each-row runs.csv -- python fit.py {sample} {size}")
         .example("job submit -here -after fit-3fa9c2d1 -stdout report.txt -- python merge.py")
         .example("job submit -wait -memory 8G -resume fit-3fa9c2d1")
         .bool_flag("wait", "Wait for the job, and download its results.")
@@ -571,6 +715,18 @@ void add_job_submit_commands(Registry& registry) {
         .text_flag(
             "each-line",
             "With -here, run the command for each line of this file, or - for standard input."
+        )
+        .text_flag(
+            "each-row",
+            "With -here, run the command for each row of this CSV or TSV file, which has a header. "
+            "{NAME} and {1} are its columns."
+        )
+        .text_flag("name", "The readable part of the job's ID. Defaults to the command's name.")
+        .bool_flag(
+            "dry-run", "Print the commands that would run. Nothing is uploaded or submitted."
+        )
+        .integer_flag(
+            "max-failures", "Start no more items once this many have failed; 0 means no limit."
         )
         .list_flag("node", "With -here, run on this node, which must share the directory.")
         .text_flag(

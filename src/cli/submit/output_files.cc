@@ -1,12 +1,16 @@
 #include "cli/submit/output_files.h"
 
 #include "base/strings.h"
+#include "cli/submit/item_command.h"
+#include "model/runs/item_row.h"
 #include "model/runs/item_template.h"
 
 #include <sys/stat.h>
 
 #include <filesystem>
 #include <map>
+#include <set>
+#include <utility>
 
 namespace nl::cli {
 namespace {
@@ -23,15 +27,59 @@ std::string identity_of_output(const std::string& directory, const std::string& 
     return error ? path.lexically_normal() : resolved;
 }
 
+/// Returns the columns whose whole values the command gets.
+std::set<std::size_t> columns_in_command(const Context& context, const SubmittedFiles& files) {
+    std::set<std::size_t> out;
+    for (const std::string& word :
+         with_appended_input(context.arguments(), {.columns = files.columns})) {
+        for (std::size_t at = word.find('{'); at != std::string::npos;
+             at = word.find('{', at + 1)) {
+            const auto mark = model::input_mark_at(word, at, files.columns);
+            if (mark && mark->column && mark->form->mark == model::kPlaceholders.front().mark) {
+                out.insert(*mark->column);
+            }
+        }
+    }
+    return out;
+}
+
+/// Splits off the home directory of a name that begins with ~/, which its quotes hid from the
+/// shell.
+Result<std::pair<std::string, std::string>> split_home(
+    const Context& context, const char* flag, const std::string& name
+) {
+    if (name != "~" && !name.starts_with("~/")) {
+        return std::pair(std::string(), name);
+    }
+    const std::string home = context.env().variable("HOME").value_or("");
+    if (!home.starts_with('/') || !strings::is_utf8(home)) {
+        return failure(
+            "-{} begins with ~, but HOME is not an absolute path: write the whole path", flag
+        );
+    }
+    return std::pair(home, name.substr(1));
+}
+
 class OutputNames {
 public:
     OutputNames(const Context& context, const SubmittedFiles& files)
         : files_(files), null_(identity_of_output("/", "/dev/null")) {
-        for (const std::string& input : files.inputs) {
+        for (const std::string& input :
+             files.columns.empty() ? files.inputs : std::vector<std::string>()) {
             inputs_.emplace(identity_of_output(files.directory, input), input);
         }
-        if (const std::string list = context.text("each-line"); !list.empty() && list != "-") {
-            inputs_.emplace(identity_of_output(files.directory, list), list);
+        // A column that the command reads as a file must not be emptied either. One that only names
+        // the output file is what the user has asked for.
+        for (const std::size_t column : columns_in_command(context, files)) {
+            for (const std::string& input : files.inputs) {
+                const std::string value = model::split_row(input, files.columns.size()).at(column);
+                inputs_.emplace(identity_of_output(files.directory, value), value);
+            }
+        }
+        for (const char* flag : {"each-line", "each-row"}) {
+            if (const std::string list = context.text(flag); !list.empty() && list != "-") {
+                inputs_.emplace(identity_of_output(files.directory, list), list);
+            }
         }
     }
 
@@ -94,8 +142,10 @@ Result<ItemFiles> read_output_flags(const Context& context, const SubmittedFiles
         if (!strings::is_utf8(given)) {
             return failure("the name of -{} is not valid UTF-8", flag);
         }
-        *text = model::input_template(given);
-        if (files.inputs.empty() && *text != model::literal_template(given)) {
+        NL_TRY(const auto parts, split_home(context, flag, given));
+        *text = model::literal_template(parts.first) +
+                model::input_template(parts.second, files.columns);
+        if (files.inputs.empty() && *text != model::literal_template(parts.first + parts.second)) {
             return failure(
                 "-{} has a placeholder for an input, so it requires -each or -each-line", flag
             );
@@ -106,7 +156,11 @@ Result<ItemFiles> read_output_flags(const Context& context, const SubmittedFiles
         for (std::size_t item = 0; item < std::max<std::size_t>(files.inputs.size(), 1); ++item) {
             const std::string_view input =
                 files.inputs.empty() ? "" : std::string_view(files.inputs[item]);
-            NL_TRY_VOID(names->add(flag, model::expand_template(*text, {.input = input}), item));
+            NL_TRY_VOID(names->add(
+                flag,
+                model::expand_template(*text, {.input = input, .columns = files.columns.size()}),
+                item
+            ));
         }
     }
     return out;

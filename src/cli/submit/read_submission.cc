@@ -1,6 +1,10 @@
 #include "cli/submit/read_submission.h"
 
+#include "base/strings.h"
+#include "model/runs/item_row.h"
 #include "wire/json.h"
+
+#include <set>
 
 namespace nl::cli {
 namespace {
@@ -24,6 +28,22 @@ model::Submission read_submission(Doc job) {
     typed.meta = std::move(fields->meta);
     typed.task_groups = std::move(fields->task_groups);
     return model::submission_of(typed);
+}
+
+std::string full_input(Doc job, const std::string& typed) {
+    const std::size_t columns = read_submission(job).columns.size();
+    const std::string path = strings::clean_path(typed);
+    std::set<std::string> similar;
+    for (const Doc one : job["TaskGroups"].at(0)["Each"].list()) {
+        const std::string input = one.text();
+        if (input == typed) {
+            return typed;
+        }
+        if (columns > 1 ? model::split_row(input, columns).front() == typed : input == path) {
+            similar.insert(input);
+        }
+    }
+    return similar.size() == 1 && !typed.empty() ? *similar.begin() : typed;
 }
 
 }  // namespace nl::cli

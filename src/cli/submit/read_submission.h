@@ -9,4 +9,8 @@ namespace nl::cli {
 /// the meta but no groups.
 model::Submission read_submission(Doc job);
 
+/// Returns the job's input that a user means. A path may be spelled differently, and a row may be
+/// named by its first value if no other row has it. Anything else is returned as it is.
+std::string full_input(Doc job, const std::string& typed);
+
 }  // namespace nl::cli

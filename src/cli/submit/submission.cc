@@ -4,6 +4,7 @@
 #include "base/letters.h"
 #include "base/size_text.h"
 #include "base/strings.h"
+#include "cli/submit/item_command.h"
 #include "compose/hcl_text.h"
 #include "io/entropy.h"
 #include "model/job/resources.h"
@@ -102,32 +103,25 @@ std::vector<std::string> interpolated_command(const Submission& submission) {
         return strings::replace_all(text, "${", "$${");
     };
     const bool is_array = !submission.inputs.empty();
-    const bool appends_input =
-        is_array && std::ranges::none_of(submission.command, [](const std::string& word) {
-            return word.contains(kInputMark) || word.contains("NOMAD_EACH");
-        });
-    if (submission.command.size() == 1) {
-        std::string line = submission.command.front();
-        if (appends_input) {
-            line = fmt::format("{} {}", strings::trim_right(line), kInputMark);
-        }
-        return {"/bin/sh", "-c", escaped(is_array ? with_input_references(line) : line)};
+    const InputSyntax syntax = InputSyntax::isolated();
+    const std::vector<std::string> command =
+        is_array ? with_appended_input(submission.command, syntax) : submission.command;
+    if (command.size() == 1) {
+        const std::string& line = command.front();
+        return {"/bin/sh", "-c", escaped(is_array ? with_input_references(line, syntax) : line)};
     }
     std::vector<std::string> out;
     if (submission.image.empty()) {
         // The drivers would prefer an uploaded file to a program of the same name.
         out = {"/bin/sh", "-c", "exec \"$@\"", "sh"};
     }
-    for (const std::string& word : submission.command) {
+    for (const std::string& word : command) {
         std::vector<std::string> parts;
         for (const std::string_view part :
              strings::split(word, kInputMark, is_array ? SIZE_MAX : 1)) {
             parts.push_back(escaped(part));
         }
         out.push_back(join(parts, kInputOnNode));
-    }
-    if (appends_input) {
-        out.emplace_back(kInputOnNode);
     }
     return out;
 }
@@ -244,6 +238,7 @@ Result<ItemLimits> read_item_limits(const Context& context) {
     NL_TRY(out.gpus, count_flag(context, "gpus", 1));
     NL_TRY(out.retries, count_flag(context, "retries", 0));
     NL_TRY(out.max_parallel, count_flag(context, "max-parallel", 0));
+    NL_TRY(out.max_failures, count_flag(context, "max-failures", 0));
     NL_TRY(out.memory_mb, mebibytes_flag(context, "memory"));
     NL_TRY(out.disk_mb, mebibytes_flag(context, "disk"));
     if (context.flags().given("time")) {
@@ -285,6 +280,12 @@ void change_item_limits(Value& job, const ItemLimits& limits) {
     if (limits.max_parallel) {
         group["MaxParallel"] = *limits.max_parallel;
     }
+    if (limits.max_failures == 0) {
+        object_in(*job.as_map(), "Meta").erase(model::kMaxFailuresMeta);
+    } else if (limits.max_failures) {
+        object_in(*job.as_map(), "Meta")[model::kMaxFailuresMeta] =
+            std::to_string(*limits.max_failures);
+    }
     if (limits.time) {
         group["MaxRunDuration"] = limits.time->ns;
     }
@@ -314,50 +315,10 @@ std::string submission_id(const std::vector<std::string>& command, std::string_v
     return fmt::format("{}-{}", name.empty() ? "job" : name, suffix);
 }
 
-std::string new_submission_id(const std::vector<std::string>& command) {
+std::string new_submission_id(const std::vector<std::string>& command, const std::string& name) {
     constexpr std::size_t kSuffixBytes = 4;
-    return submission_id(command, hex_encode(io::random_bytes(kSuffixBytes)));
-}
-
-std::string with_input_references(
-    std::string_view line, std::span<const model::Placeholder> known
-) {
-    // The quotes and command substitutions that are open, by the character that closes each.
-    std::string open;
-    std::string out;
-    while (!line.empty()) {
-        const char inside = open.empty() ? '\0' : open.back();
-        const char c = line.front();
-        std::size_t length = 1;
-        if (const model::Placeholder* found = model::leading_placeholder(line, known)) {
-            const std::string name(found->variable);
-            out += inside == '\''  ? "'\"$" + name + "\"'"
-                   : inside == '"' ? "${" + name + "}"
-                                   : "\"$" + name + "\"";
-            line.remove_prefix(found->mark.size());
-            continue;
-        }
-        if (!open.empty() && c == inside) {
-            open.pop_back();
-        } else if (inside == '\'') {
-            // No other character is special here.
-        } else if (c == '\\') {
-            length = std::min<std::size_t>(2, line.size());
-        } else if (line.starts_with("$(")) {
-            open += ')';
-            length = 2;
-        } else if (c == '"' || c == '`' || (c == '\'' && inside != '"')) {
-            open += c;
-        } else if (c == '(' && inside != '"') {
-            open += ')';
-        } else if (c == '#' && inside != '"' &&
-                   (out.empty() || strings::kWhiteSpace.contains(out.back()))) {
-            length = std::min(line.find('\n'), line.size());
-        }
-        out += line.substr(0, length);
-        line.remove_prefix(length);
-    }
-    return out;
+    const std::string suffix = hex_encode(io::random_bytes(kSuffixBytes));
+    return name.empty() ? submission_id(command, suffix) : name + "-" + suffix;
 }
 
 Result<std::string> submission_file(const Submission& submission) {
@@ -372,6 +333,9 @@ Result<std::string> submission_file(const Submission& submission) {
     );
     if (submission.has_default_limit) {
         meta.set_text(model::kDefaultParallelMeta, std::to_string(limits.max_parallel.value_or(0)));
+    }
+    if (limits.max_failures.value_or(0) > 0) {
+        meta.set_text(model::kMaxFailuresMeta, std::to_string(limits.max_failures.value_or(0)));
     }
     if (!submission.inputs.empty() || !submission.collect.empty()) {
         job.block("retain").set_text("age", short_duration(kSubmissionRetention));

@@ -2,7 +2,6 @@
 // Turns the flags of `job submit` into an ordinary batch job.
 
 #include "cli/context.h"
-#include "model/runs/placeholders.h"
 
 #include <cstdint>
 #include <optional>
@@ -26,8 +25,9 @@ struct ItemLimits {
     std::optional<std::int64_t> disk_mb{};
     std::optional<std::int64_t> retries{};
     std::optional<Duration> time{};
-    /// Zero means no limit.
+    /// For these two, zero means no limit.
     std::optional<std::int64_t> max_parallel{};
+    std::optional<std::int64_t> max_failures{};
 };
 
 Result<ItemLimits> read_item_limits(const Context& context);
@@ -60,15 +60,8 @@ struct Submission {
 /// Returns a job ID made of the name of the command's script or program, and `suffix`.
 std::string submission_id(const std::vector<std::string>& command, std::string_view suffix);
 
-/// Returns such an ID with a random suffix.
-std::string new_submission_id(const std::vector<std::string>& command);
-
-/// Replaces each placeholder in a shell line with a reference to the item's input that stays one
-/// word, whatever quotes surround it.
-std::string with_input_references(
-    std::string_view line,
-    std::span<const model::Placeholder> known = std::span(model::kPlaceholders).first(1)
-);
+/// Returns such an ID with a random suffix. Unless `name` is empty, it replaces the first part.
+std::string new_submission_id(const std::vector<std::string>& command, const std::string& name);
 
 Result<std::string> submission_file(const Submission& submission);
 /// Parses the submission's `file` into a job for the API.

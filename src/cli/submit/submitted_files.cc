@@ -3,9 +3,11 @@
 #include "base/strings.h"
 #include "cli/job/file_glob.h"
 #include "cli/output/one_line.h"
+#include "cli/submit/input_table.h"
 #include "drivers/artifacts/extract.h"
 #include "hcl/user_text.h"
 #include "io/files.h"
+#include "model/runs/item_row.h"
 #include "model/runs/output.h"
 
 #include <algorithm>
@@ -89,7 +91,7 @@ Result<std::vector<std::string>> glob_own_files(
 }
 
 Result<std::vector<std::string>> match_input_pattern(
-    const Context& context, const std::string& directory, const std::string& pattern
+    const Context& context, const std::string& directory, const std::string& pattern, InputMode mode
 ) {
     namespace fs = std::filesystem;
     std::error_code error;
@@ -100,8 +102,8 @@ Result<std::vector<std::string>> match_input_pattern(
     }
     NL_TRY_OR(
         auto paths,
-        context.on("here") ? glob_own_files(context, directory, pattern)
-                           : glob_paths(directory, pattern),
+        mode == InputMode::Here ? glob_own_files(context, directory, pattern)
+                                : glob_paths(directory, pattern),
         "-each \"{}\"",
         pattern
     );
@@ -124,47 +126,6 @@ Result<std::vector<std::string>> match_input_pattern(
         );
     }
     return paths;
-}
-
-Result<std::vector<std::string>> match_inputs(
-    const Context& context, const std::string& directory, bool is_uploaded
-) {
-    std::vector<std::string> out;
-    std::set<std::string> seen;
-    for (const std::string& pattern : context.flags().list("each")) {
-        const auto is_misplaced = [](std::string_view name) {
-            return name.contains("**") && name != "**";
-        };
-        if (std::ranges::any_of(strings::split(pattern, "/"), is_misplaced)) {
-            context.ui().warn(
-                "Inside a name, ** matches no subdirectory. For those, write a pattern such as "
-                "'**/*.csv'."
-            );
-        }
-        NL_TRY(auto paths, match_input_pattern(context, directory, pattern));
-        for (std::string& path : paths) {
-            if (!strings::is_utf8(path)) {
-                return failure(
-                    "the name of the input \"{}\" is not valid UTF-8: rename the file",
-                    percent_encode(path)
-                );
-            }
-            if (is_uploaded && path.starts_with(directory + "/")) {
-                path.erase(0, directory.size() + 1);
-            }
-            if (seen.insert(path).second) {
-                out.push_back(std::move(path));
-            }
-        }
-    }
-    if (out.size() > kSubmittedInputsMax) {
-        return failure(
-            "-each matches {} inputs, but a job can have {}: submit them in parts",
-            out.size(),
-            kSubmittedInputsMax
-        );
-    }
-    return out;
 }
 
 /// As with GNU parallel, a line keeps its spaces, and a repeated line runs again.
@@ -195,6 +156,40 @@ Result<std::vector<std::string>> read_input_lines(const Context& context) {
         );
     }
     return out;
+}
+
+Result<void> read_input_rows(const Context& context, SubmittedFiles& files) {
+    const std::string file = context.text("each-row");
+    NL_TRY(std::string bytes, context.env().read_file(file));
+    NL_TRY(
+        const InputTable table,
+        read_input_table(std::move(bytes), file == "-" ? "standard input" : file)
+    );
+    if (table.rows.size() > kSubmittedInputsMax) {
+        return failure(
+            "{} has {} rows, but a job takes {}: submit them in parts",
+            table.name,
+            table.rows.size(),
+            kSubmittedInputsMax
+        );
+    }
+    std::vector<std::string> words = context.arguments();
+    words.push_back(context.text("stdout"));
+    words.push_back(context.text("stderr"));
+    NL_TRY(std::vector<std::string> warnings, check_column_names(table, words));
+    warnings.insert(warnings.begin(), table.warnings.begin(), table.warnings.end());
+    for (const std::string& warning : warnings) {
+        context.ui().warn(warning);
+    }
+    files.columns = table.header.values;
+    for (const TableRow& row : table.rows) {
+        if (files.inputs.emplace_back(model::join_row(row.values)).size() > kInputLineBytesMax) {
+            return failure(
+                "{}: line {} has more than {} bytes", table.name, row.line, kInputLineBytesMax
+            );
+        }
+    }
+    return {};
 }
 
 /// A virtualenv usually links to this machine's Python, and such a link cannot be uploaded.
@@ -298,6 +293,50 @@ Result<void> check_inputs_are_uploaded(const SubmittedFiles& files) {
 
 }  // namespace
 
+Result<std::vector<std::string>> match_inputs(
+    const Context& context,
+    const std::string& directory,
+    const std::vector<std::string>& patterns,
+    InputMode mode
+) {
+    std::vector<std::string> out;
+    std::set<std::string> seen;
+    for (const std::string& pattern : patterns) {
+        const auto is_misplaced = [](std::string_view name) {
+            return name.contains("**") && name != "**";
+        };
+        if (std::ranges::any_of(strings::split(pattern, "/"), is_misplaced)) {
+            context.ui().warn(
+                "Inside a name, ** matches no subdirectory. For those, write a pattern such as "
+                "'**/*.csv'."
+            );
+        }
+        NL_TRY(auto paths, match_input_pattern(context, directory, pattern, mode));
+        for (std::string& path : paths) {
+            if (!strings::is_utf8(path)) {
+                return failure(
+                    "the name of the input \"{}\" is not valid UTF-8: rename the file",
+                    percent_encode(path)
+                );
+            }
+            if (mode == InputMode::Uploaded && path.starts_with(directory + "/")) {
+                path.erase(0, directory.size() + 1);
+            }
+            if (seen.insert(path).second) {
+                out.push_back(std::move(path));
+            }
+        }
+    }
+    if (out.size() > kSubmittedInputsMax) {
+        return failure(
+            "-each matches {} inputs, but a job can have {}: submit them in parts",
+            out.size(),
+            kSubmittedInputsMax
+        );
+    }
+    return out;
+}
+
 Result<SubmittedFiles> select_submitted_files(const Context& context) {
     namespace fs = std::filesystem;
     const bool uploads = context.flags().given("upload");
@@ -311,11 +350,18 @@ Result<SubmittedFiles> select_submitted_files(const Context& context) {
         return failure("-upload takes a directory, but \"{}\" is a file: use -upload .", given);
     }
     NL_TRY(out.collect, read_collect_patterns(context));
-    NL_TRY(
-        out.inputs,
-        context.flags().given("each-line") ? read_input_lines(context)
-                                           : match_inputs(context, out.directory, uploads)
-    );
+    const InputMode mode = context.on("here") ? InputMode::Here
+                           : uploads          ? InputMode::Uploaded
+                                              : InputMode::NamesOnly;
+    if (context.flags().given("each-row")) {
+        NL_TRY_VOID_OR(read_input_rows(context, out), "-each-row");
+    } else if (context.flags().given("each-line")) {
+        NL_TRY(out.inputs, read_input_lines(context));
+    } else {
+        NL_TRY(
+            out.inputs, match_inputs(context, out.directory, context.flags().list("each"), mode)
+        );
+    }
     if (!uploads) {
         if (!context.on("here") && !out.inputs.empty() && !out.inputs.front().starts_with('/')) {
             context.ui().warn(

@@ -12,12 +12,16 @@
 #include "cli/requests/connection.h"
 #include "cli/requests/decode.h"
 #include "cli/requests/wait.h"
+#include "cli/submit/item_files.h"
 #include "cli/submit/item_watcher.h"
 #include "cli/submit/progress_bar.h"
 #include "cli/submit/result_collector.h"
 #include "model/allocation/alloc_list_stub.h"
 #include "model/runs/node_faults.h"
 #include "model/runs/submitter.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <csignal>
@@ -29,6 +33,8 @@ namespace {
 constexpr int kSubmitExitStopped = 3;
 /// As `timeout` reports it.
 constexpr int kSubmitExitTimedOut = 124;
+/// The node could not run the command.
+constexpr int kSubmitExitNotStarted = 125;
 constexpr int kSubmitExitBySignal = 128;
 constexpr std::int64_t kSubmitExitMax = 255;
 /// Each explained failure takes two requests.
@@ -40,7 +46,9 @@ constexpr std::int64_t kFailureLogBytes = 2000;
 class NextCommands {
 public:
     NextCommands(const Context& context, const SubmittedJob& submitted)
-        : program_(context.program()), job_(shell_word(submitted.spec.id)) {
+        : program_(context.program()),
+          job_(shell_word(submitted.spec.id)),
+          can_attach_(submitted.has_one_task()) {
         // The token is left out, because these lines end up in logs.
         for (const char* flag :
              {"address", "region", "namespace", "ca-cert", "client-cert", "client-key"}) {
@@ -61,7 +69,9 @@ public:
     std::string on_job(std::string_view command, std::string_view flags = "") const {
         return fmt::format("{} job {}{}{} {}", program_, command, general_, flags, job_);
     }
-    std::string attach() const { return on_job("submit", to_ + " -attach"); }
+    std::string attach() const {
+        return can_attach_ ? on_job("submit", to_ + " -attach") : on_job("wait");
+    }
     std::string resume(const std::string& limits) const {
         return on_job("submit", " -wait" + limits + to_ + " -resume");
     }
@@ -72,6 +82,7 @@ public:
 private:
     std::string program_;
     std::string job_;
+    bool can_attach_;
     std::string general_;
     std::string to_;
 };
@@ -116,7 +127,9 @@ public:
         const InterruptNotice notice(
             fmt::format("\nThe job {} continues.\n{}\n", id_, next_.attach_or_cancel())
         );
-        const bool is_array = !group_.each.is_null() || group_.count > 1;
+        const bool is_array = !group_.each.is_null() || group_.count > 1 ||
+                              !submitted_.has_one_task() ||
+                              (group_.count == 0 && !submission_.is_submitted);
         const Result<int> code = is_array ? follow_array() : follow_command();
         if (code) {
             return *code;
@@ -204,7 +217,7 @@ private:
                 break;
             }
             bar_.update(counts);
-            if (counts.succeeded > reused) {
+            if (submitted_.downloads && counts.succeeded > reused) {
                 results_.poll(counts.job_version);
             }
         }
@@ -219,14 +232,31 @@ private:
             items.total,
             next_.on_job("logs")
         ));
+        mention_plain_output();
         print_killed_leftovers(items.items);
         if (report_unmet_dependency(items)) {
             return kSubmitExitStopped;
+        }
+        if (!submitted_.has_one_task()) {
+            // Its steps may be skipped, or may tolerate failures.
+            print_failed_items(items.items);
+            return items.status == "complete"  ? 0
+                   : items.status == "stopped" ? kSubmitExitStopped
+                                               : 1;
         }
         if (succeeded == items.total) {
             return has_results ? 0 : 1;
         }
         print_failed_items(items.items);
+        if (const std::int64_t unstarted = items.stopped - items.cancelled;
+            items.max_failures > 0 && items.failed >= items.max_failures &&
+            items.status == "failed" && unstarted > 0) {
+            note(fmt::format(
+                "Because of -max-failures {}, {} did not run.",
+                items.max_failures,
+                plural(unstarted, "item")
+            ));
+        }
         note("To run only the others again:\n  " + next_.resume(raised_limits(items.items)));
         const Value upgrade = api_.get_for_display({"operator", "upgrade"});
         if (succeeded > 0 && !Doc(upgrade)["FinalizeTime"].text().empty() &&
@@ -237,6 +267,32 @@ private:
             );
         }
         return items.status == "stopped" ? kSubmitExitStopped : 1;
+    }
+
+    /// Whoever redirects only standard output to a file expects the items' output there.
+    void mention_plain_output() {
+        struct stat out{};
+        struct stat err{};
+        const bool is_redirected = ::fstat(STDOUT_FILENO, &out) == 0 && S_ISREG(out.st_mode) &&
+                                   ::fstat(STDERR_FILENO, &err) == 0 && err.st_ino != out.st_ino;
+        if (is_redirected && submission_.stdout_file.empty() && submitted_.has_one_task()) {
+            note(
+                "An array prints nothing to standard output. To save its output: " +
+                next_.on_job("logs", " -raw")
+            );
+        }
+    }
+
+    const model::TaskGroup& group_of(const model::JobItem& item) const {
+        const auto& groups = submitted_.spec.task_groups;
+        const auto found = std::ranges::find(groups, item.group, &model::TaskGroup::name);
+        return found == groups.end() ? group_ : *found;
+    }
+
+    std::string label_of(const model::JobItem& item) const {
+        const std::string name = item.input.empty() ? std::to_string(item.index) : item.input;
+        return submitted_.spec.task_groups.size() > 1 ? fmt::format("{}[{}]", item.group, name)
+                                                      : name;
     }
 
     /// A job that has ended without any item is treated as one that was stopped.
@@ -250,7 +306,9 @@ private:
             return false;
         }
         context_.error("{}: {}.", id_, reason);
-        note("To run it once that is repaired:\n  " + next_.resume(""));
+        if (submitted_.has_one_task()) {
+            note("To run it once that is repaired:\n  " + next_.resume(""));
+        }
         return true;
     }
 
@@ -288,10 +346,7 @@ private:
                 reason += ": " + last;
             }
             rows.push_back(
-                {one_line(
-                     item.input.empty() ? std::to_string(item.index) : item.input, kFailureTextWidth
-                 ),
-                 one_line(reason, kFailureTextWidth)}
+                {one_line(label_of(item), kFailureTextWidth), one_line(reason, kFailureTextWidth)}
             );
         }
         if (rows.size() > 1) {
@@ -390,7 +445,7 @@ private:
     }
 
     bool collect(const model::JobItems& items) {
-        const bool has_results = results_.finish(items.items);
+        const bool has_results = !submitted_.downloads || results_.finish(items.items);
         if (results_.is_incomplete()) {
             note("To download them later: " + next_.attach());
             note("To run what is lost again: " + next_.resume(""));
@@ -405,7 +460,13 @@ private:
             return fmt::format("out of memory (limit {} MiB)", memory_limit_mb(item));
         }
         if (outcome == "timed out") {
-            return fmt::format("timed out after {}", short_duration(time_limit()));
+            return fmt::format(
+                "timed out after {}",
+                short_duration(
+                    group_of(item).max_run_duration ? *group_of(item).max_run_duration
+                                                    : time_limit()
+                )
+            );
         }
         if (outcome != "failed") {
             return outcome == "lost"        ? "its node was lost"
@@ -422,15 +483,28 @@ private:
     }
 
     std::string last_error_line(const model::JobItem& item) {
-        const TaskLog log{item.alloc_id.str(), task_, "stderr"};
-        return std::string(
-            strings::trim(last_lines(log_tail_for_display(api_, log, kFailureLogBytes), 1))
-        );
+        std::string tail;
+        if (!submission_.stderr_file.empty()) {
+            const std::string input =
+                Doc(group_.each).at(static_cast<std::size_t>(item.index)).text();
+            const std::string path =
+                item_file_path(submission_, submission_.stderr_file, item, input);
+            static_cast<void>(copy_item_file(
+                submission_, path, kFailureLogBytes, [&](std::string_view bytes) { tail += bytes; }
+            ));
+        }
+        // The log has the file's name, or says why the item could not open it.
+        const bool has_not_started = item.exit_code == kSubmitExitNotStarted;
+        if (strings::trim(tail).empty() || has_not_started) {
+            const TaskLog log{item.alloc_id.str(), group_of(item).tasks.front().name, "stderr"};
+            tail = log_tail_for_display(api_, log, kFailureLogBytes);
+        }
+        return std::string(strings::trim(last_lines(tail, 1)));
     }
 
     /// An item's record has only its reservation.
     std::int64_t memory_limit_mb(const model::JobItem& item) const {
-        const auto& resources = submitted_.task().resources;
+        const auto& resources = group_of(item).tasks.front().resources;
         return std::max(item.memory_mb, resources ? resources->memory_max_mb : 0);
     }
 

@@ -18,7 +18,10 @@ struct SubmittedJob {
     model::Job spec;
     /// Where its results are downloaded.
     std::string directory;
+    bool downloads{true};
 
+    /// Returns true if `job submit` can attach to it and resume it.
+    bool has_one_task() const { return spec.task_groups.size() == 1 && group().tasks.size() == 1; }
     const model::TaskGroup& group() const { return spec.task_groups.front(); }
     const model::Task& task() const { return group().tasks.front(); }
 };
@@ -41,8 +44,8 @@ Result<void> discard_lost_results(const Context& context, Api& api, const Submit
 /// Prints the job's ID and how to wait for it. Returns 2 if no node can run it, and otherwise 0.
 int leave_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted);
 
-/// Waits until the job has ended, downloads its results and reports its failures. Returns the exit
-/// code that the help of `job submit` describes. SIGINT ends the process, and leaves the job
+/// Waits until a batch job has ended, downloads its results and reports its failures. Returns the
+/// exit code that the help of `job submit` describes. SIGINT ends the process, and leaves the job
 /// running.
 int wait_for_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted);
 
