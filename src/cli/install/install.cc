@@ -450,7 +450,7 @@ void add_install_commands(Registry& registry) {
         )
         .bool_flag(
             "slurm",
-            "Link sbatch, squeue and five more of Slurm's commands to this program. -slurm=false "
+            "Link sbatch, squeue and seven more of Slurm's commands to this program. -slurm=false "
             "removes the links."
         )
         .text_flag("advertise", "The address at which other machines reach this one.")

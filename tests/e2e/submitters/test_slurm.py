@@ -1,6 +1,7 @@
 """Slurm's commands, as the members of a team use them. The module `slurm` has the tests of options and formats."""
 import os
 import re
+import shutil
 
 import pytest
 from harness import Cluster, until
@@ -10,7 +11,7 @@ from team import needs_machines, own_cgroups
 
 pytestmark = [needs_machines, pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="needs two cores")]
 
-COMMANDS = ["sacct", "sbatch", "scancel", "scontrol", "sinfo", "squeue", "srun"]
+COMMANDS = ["sacct", "salloc", "sbatch", "scancel", "scontrol", "seff", "sinfo", "squeue", "srun"]
 GATE = "until [ -e go ]; do sleep 0.1; done"
 
 
@@ -70,13 +71,92 @@ def test_each_way_to_ask_for_a_gpu_gives_one(lab):
         assert (done.stderr, read(lab, "gpu")) == ("", "0 1\n")
 
 
+def test_tasks_and_steps_get_their_own_cards(lab):
+    lab.sh("one", "sbatch -W -o tasks -n2 --gpus-per-task=1 --wrap 'srun -l printenv CUDA_VISIBLE_DEVICES | sort'")
+    assert read(lab, "tasks") == "0: 0\n1: 1\n"
+    step = "touch card$CUDA_VISIBLE_DEVICES; until [ -e card0 -a -e card1 ]; do sleep 0.1; done"
+    lab.sh("one", "sbatch -W -n2 -G2", given=f"#!/bin/sh\nfor n in 1 2; do srun --exact -n1 -G1 sh -c '{step}' & done; wait")
+    assert sorted(path.name for path in (lab.homes / "one").glob("card*")) == ["card0", "card1"]
+    assert "its job has 0" in lab.sh("one", "salloc srun -G1 true", code=1).stderr
+
+
+def test_an_exclusive_job_has_the_cards_that_the_quota_allows(lab):
+    assert lines_of(lab, "srun --exclusive printenv SLURM_JOB_GPUS") == ["0,1"]
+    lab.cli("quota", "apply", "-", given='name = "card"\nlimit {\nregion = "global"\nregion_limit {\ndevice "gpu" {\ncount = 1\n}\n}\n}\n')
+    lab.cli("user", "limits", "-quota", "card")
+    try:
+        sbatch(lab, f"--exclusive --wrap '{GATE}'")
+        wait_for_lines(lab, "sinfo -h -O GresUsed:", "gpu:test_9000:1")
+    finally:
+        lab.cli("user", "limits", "-quota", "")
+
+
+@pytest.mark.skipif(not shutil.which("mpiexec.hydra"), reason="needs MPICH")
+def test_the_launcher_of_mpich_starts_its_ranks(lab):
+    lab.sh("one", "sbatch -W -n2 -o ranks --wrap 'mpiexec.hydra -localhost 127.0.0.1 -n 2 printenv PMI_RANK'")
+    assert sorted(read(lab, "ranks").split()) == ["0", "1"]
+
+
+def test_a_job_finds_these_commands_and_not_another_slurms(lab):
+    lab.sh("one", "mkdir other; ln -s /bin/false other/srun; PATH=$PWD/other:$PATH nomad-lite slurm sbatch -W -o out --wrap 'srun echo ours'")
+    assert read(lab, "out") == "ours\n"
+
+
+def test_singletons_take_turns_and_report_their_use(lab):
+    first, second = (sbatch(lab, f"-J same -d singleton --wrap '{GATE}'") for _ in range(2))
+    wait_for_lines(lab, "squeue -h -o '%i %t %r'", f"{first} R None", f"{second} PD Dependency")
+    lab.sh("one", "touch go")
+    wait_for_states(lab, second, f"{second}|COMPLETED|0:0")
+    assert "State: COMPLETED (exit code 0)" in lab.sh("one", f"seff {first}").stdout
+    assert lines_of(lab, f"sacct -nXP -j {first} -o TotalCPU") != ["00:00:00"]
+
+
+def test_only_an_administrator_extends_a_running_job_beyond_the_teams_limit(lab):
+    lab.cli("user", "limits", "-time", "1h")
+    try:
+        job = sbatch(lab, f"-t 10 --wrap 'echo >> starts; {GATE}'")
+        until("the start", lambda: read(lab, "starts"))
+        lab.sh("one", f"scontrol update JobId={job} TimeLimit=+20")
+        assert "longest run time" in lab.sh("one", f"scontrol update JobId={job} TimeLimit=2:00:00", code=1).stderr
+        lab.sh("two", f"scontrol update JobId={job} TimeLimit=1", code=1)
+        lab.run("scontrol", "update", f"JobId={job}", "TimeLimit=2-")
+        assert lines_of(lab, "squeue -h -o '%t %l'") == ["R 2-00:00:00"]
+        # Slurm's limits are whole minutes, so the route shows sooner that the node obeys a new one.
+        (name,) = [one["ID"] for one in lab.get("/v1/submissions?namespace=user.one&active=true")]
+        assert lab.call("one", "PUT", f"/v1/job/{name}/time-limit?namespace=user.one", {"MaxRunDuration": 10**9})[0] == 200
+        wait_for_lines(lab, f"sacct -nXP -j {job} -o State", "TIMEOUT")
+        assert read(lab, "starts") == "\n"
+    finally:
+        lab.cli("user", "limits", "-time", "0")
+
+
+def test_a_drained_node_keeps_its_jobs_and_takes_no_new_ones(lab):
+    running = sbatch(lab, f"--wrap '{GATE}'")
+    wait_for_lines(lab, "squeue -h -o %t", "R")
+    assert "administrator" in lab.sh("one", f"scontrol update NodeName={lab.name} State=DRAIN Reason=mine", code=1).stderr
+    lab.run("scontrol", "update", f"NodeName={lab.name}", "State=DRAIN", "Reason=new disk")
+    try:
+        waiting = sbatch(lab, "--wrap true")
+        wait_for_lines(lab, "squeue -h -o '%i %t %r'", f"{running} R None", f"{waiting} PD ReqNodeNotAvail")
+        assert lines_of(lab, "sinfo -hR -o '%E|%T'") == ["new disk|draining"]
+        assert "State=MIXED+DRAIN" in lab.sh("one", f"scontrol show node {lab.name}").stdout
+    finally:
+        lab.run("scontrol", "update", f"NodeName={lab.name}", "State=RESUME")
+    wait_for_states(lab, waiting, f"{waiting}|COMPLETED|0:0")
+
+
+def test_salloc_runs_its_command_in_a_job_whose_steps_are_numbered(lab):
+    done = lab.sh("one", "salloc -n2 sh -c 'srun -n1 printenv SLURM_STEP_ID; srun -n1 printenv SLURM_STEP_ID; exit 3'", code=3)
+    assert done.stdout == "0\n1\n" and "Granted job allocation" in done.stderr
+
+
 def test_what_cannot_run_is_refused_by_name_and_not_queued(lab):
     before = len(lab.get("/v1/jobs?namespace=*"))
-    for flags, part in {"-N2": "gang", "--memry=1G": "--memry", "--mem=900T": "--mem", "-c 9999": "9999 cores", "-G3": "3 GPUs", "-D missing": "missing",
+    for flags, part in {"-N2": "gang", "--reboot": "--reboot", "-L matlab": "--licenses", "--memry=1G": "--memry", "--mem=900T": "--mem", "-c 9999": "9999 cores", "-G3": "3 GPUs", "-D missing": "missing",
                         "-d afterok:999999": "999999", "-w elsewhere": "--nodelist"}.items():
         done = lab.sh("one", f"sbatch {flags} --wrap true", code=1)
         assert done.stdout == "" and done.stderr.startswith("sbatch: error: ") and part in done.stderr, done.stderr
-    assert "%Y" in lab.sh("one", "squeue -o %Y", code=1).stderr
+    assert "%g" in lab.sh("one", "squeue -o %g", code=1).stderr
     lab.sh("other", "sbatch --wrap true", code=1)
     assert len(lab.get("/v1/jobs?namespace=*")) == before
 
