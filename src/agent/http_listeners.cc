@@ -8,6 +8,7 @@
 #include "agent/http/snapshot_relay.h"
 #include "agent/http/traced_request.h"
 #include "agent/images/registry_frontend.h"
+#include "agent/member_browsers.h"
 #include "agent/member_socket.h"
 #include "api/handling/access.h"
 #include "api/task_api.h"
@@ -86,6 +87,10 @@ Result<void> HttpListeners::open(
             handle_client_request(std::move(part), std::move(sink), response);
         }
     );
+    browsers_ = std::make_shared<MemberBrowsers>(
+        std::bind_front(&HttpListeners::handle_client_request, this),
+        std::bind_front(&ApiPump::serve, &pump_)
+    );
     const io::ShortTurns turns;
     NL_TRY(
         server_,
@@ -103,9 +108,12 @@ Result<void> HttpListeners::open(
                     handle_registry_request(std::move(request), std::move(responder), guard);
                     return;
                 }
-                handle_client_request(
-                    std::move(request), std::make_shared<HttpSink>(std::move(responder)), response
-                );
+                const auto sink = std::make_shared<HttpSink>(std::move(responder));
+                if (MemberBrowsers::handles(request) && !refuse_foreign(request, guard)) {
+                    browsers_->serve(std::move(request), sink);
+                    return;
+                }
+                handle_client_request(std::move(request), sink, response);
             }
         )
     );
@@ -197,7 +205,7 @@ Result<void> HttpListeners::open_for_members(
             std::move(request), std::move(sink), std::bind_front(&ApiPump::serve, &pump_)
         );
     };
-    NL_TRY(members_, open_member_socket(config, pump_, {node, secret, serve}));
+    NL_TRY(members_, open_member_socket(config, pump_, {node, secret, serve, browsers_}));
     return {};
 }
 
@@ -213,6 +221,9 @@ void HttpListeners::stop_task_api() {
 }
 
 void HttpListeners::stop() {
+    if (browsers_) {
+        browsers_->stop();
+    }
     if (members_) {
         members_->stop(kResponseGracePeriod);
         members_.reset();

@@ -18,6 +18,7 @@
 
 namespace nl::agent {
 
+class MemberBrowsers;
 class RegistryFrontend;
 
 class HttpListeners {
@@ -64,6 +65,7 @@ private:
     std::atomic<std::uint64_t> requests_with_token_{0};
     std::atomic<std::uint64_t> requests_without_token_{0};
     std::shared_ptr<RegistryFrontend> registry_;
+    std::shared_ptr<MemberBrowsers> browsers_;
     std::unique_ptr<io::http::HttpServer> server_;
     /// The HTTP server of the Task API. Null until the first task starts.
     std::unique_ptr<io::http::HttpServer> task_api_;

@@ -74,7 +74,7 @@ struct MemberRequests {
     }
 
     void operator()(api::Request request, std::shared_ptr<io::http::Responder> responder) const {
-        const auto sink = std::make_shared<HttpSink>(std::move(responder));
+        std::shared_ptr<ResponseSink> sink = std::make_shared<HttpSink>(std::move(responder));
         const auto member = member_of(request);
         if (!member) {
             sink->respond(api::text_response(403, member.error().message));
@@ -83,8 +83,17 @@ struct MemberRequests {
         std::erase_if(request.headers, [](const api::NameValue& field) {
             return field.name == "x-nomad-token" || field.name == "authorization";
         });
-        request.headers.push_back({"x-nomad-token", api::member_proof(*member, options.node_secret)}
-        );
+        const std::string proof = api::member_proof(*member, options.node_secret);
+        request.headers.push_back({"x-nomad-token", proof});
+        if (request.path == api::kMemberSignInPath && options.browsers != nullptr) {
+            sink = std::make_shared<BufferedResponse>(
+                [browsers = options.browsers,
+                 owner = SignedInMember{.member = *member, .group = group, .proof = proof},
+                 client = sink](api::Response approval) {
+                    client->respond(browsers->issue_link(owner, std::move(approval)));
+                }
+            );
+        }
         const state::Snapshot state = pump->backend().context().state;
         if (!state || state::is_trusted_node(state, options.node)) {
             options.serve(std::move(request), sink);

@@ -3,6 +3,7 @@
 
 #include "agent/config/config.h"
 #include "agent/http/api_pump.h"
+#include "agent/member_browsers.h"
 #include "io/http/server.h"
 
 #include <memory>
@@ -14,6 +15,8 @@ struct MemberSocketOptions {
     Uuid node_secret;
     /// Handles a request as one of any client.
     ApiPump::Answer serve;
+    /// Makes the links with which members sign in to the web interface. Null without an HTTP port.
+    std::shared_ptr<MemberBrowsers> browsers;
 };
 
 /// Returns null if the configuration has no team. `pump` must outlive the server. Errors:

@@ -49,6 +49,7 @@
     ROWS(ca_rotation_routes)      \
     ROWS(removed_machine_routes)  \
     ROWS(submitter_routes)        \
+    ROWS(member_sign_in_routes)   \
     ROWS(team_settings_routes)    \
     ROWS(cluster_backup_routes)   \
     ROWS(client_routes)           \

@@ -19,6 +19,10 @@ constexpr CapabilitySet kOwnerCapabilities =
     bit(Capability::ScaleJob) | bit(Capability::ReadLogs) | bit(Capability::AllocExec) |
     bit(Capability::AllocLifecycle);
 
+constexpr CapabilitySet kOwnerBrowserCapabilities =
+    bit(Capability::ListJobs) | bit(Capability::ReadJob) | bit(Capability::ReadLogs) |
+    bit(Capability::DeregisterJob);
+
 std::string variable_name(std::string_view ns, std::string_view path) {
     std::string out(ns);
     out += kPathMark;
@@ -179,6 +183,13 @@ std::shared_ptr<const Acl> Acl::with_own_namespace(std::string ns) const {
     NL_ASSERT(model::is_member_namespace(ns));
     auto out = std::make_shared<Acl>(*this);
     out->own_namespace_ = std::move(ns);
+    out->own_capabilities_ = kOwnerCapabilities;
+    return out;
+}
+
+std::shared_ptr<const Acl> Acl::for_browser() const {
+    auto out = std::make_shared<Acl>(*this);
+    out->own_capabilities_ &= kOwnerBrowserCapabilities;
     return out;
 }
 
@@ -195,7 +206,7 @@ bool Acl::allows(std::string_view ns, CapabilitySet any_of) const {
         return true;
     }
     any_of &= ~bit(Capability::Deny);
-    const bool owner_may = !own_namespace_.empty() && (any_of & kOwnerCapabilities) != 0;
+    const bool owner_may = !own_namespace_.empty() && (any_of & own_capabilities_) != 0;
     if (ns == "*") {
         return owner_may || namespaces_.some(any_of);
     }

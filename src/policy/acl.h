@@ -39,6 +39,8 @@ public:
     /// Returns a copy that also has an owner's rights in a member's namespace. No policy grants
     /// anything in such a namespace.
     std::shared_ptr<const Acl> with_own_namespace(std::string ns) const;
+    /// Returns a copy of a member's ACL that can only read the member's jobs and logs, and stop them.
+    std::shared_ptr<const Acl> for_browser() const;
     /// Empty unless the holder is a member of a team.
     const std::string& own_namespace() const { return own_namespace_; }
 
@@ -103,6 +105,7 @@ private:
 
     bool management_ = false;
     std::string own_namespace_;
+    CapabilitySet own_capabilities_ = 0;
     Rules namespaces_;
     Rules pools_;
     Rules host_volumes_;

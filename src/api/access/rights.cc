@@ -66,6 +66,12 @@ model::ACLRights rights_of(const Context& c) {
         out.accessor_id = caller.token->accessor_id;
         out.name = caller.token->name;
     }
+    if (caller.member) {
+        out.name = caller.member->name;
+        // The namespace is created with the member's first job.
+        out.own_namespace = acl.own_namespace();
+        out.namespaces.emplace(out.own_namespace, namespace_rights(caller, out.own_namespace));
+    }
     out.expiration_time = caller.expires.value_or(WallTime{}).unix_ns;
     if (out.management) {
         out.namespaces.emplace("*", namespace_rights(caller, "*"));

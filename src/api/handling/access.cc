@@ -1,6 +1,7 @@
 #include "api/handling/access.h"
 
 #include "api/handling/access_rule.h"
+#include "api/handling/member_browser.h"
 #include "api/handling/params.h"
 #include "api/handling/stored_settings.h"
 #include "api/handling/writing.h"
@@ -12,6 +13,7 @@
 #include "crypto/hash.h"
 #include "model/runs/submitter.h"
 #include "policy/identity.h"
+#include "state/queries/trusted_nodes.h"
 
 #include <algorithm>
 #include <map>
@@ -167,10 +169,29 @@ std::shared_ptr<const Caller> anonymous_caller(const Context& context) {
     return caller;
 }
 
+Result<std::shared_ptr<const Caller>> member_in_browser(
+    const Caller& member, std::string_view header, const Context& context
+) {
+    const auto grant = parse_browser_header(header);
+    if (!grant || !member.member || grant->expires <= context.wall ||
+        grant->trust_index != state::trusted_since(context.state, member.member->node).value) {
+        return std::unexpected(permission_denied());
+    }
+    auto caller = std::make_shared<Caller>(member);
+    caller->acl = member.acl->for_browser();
+    caller->is_browser = true;
+    caller->expires = grant->expires;
+    return caller;
+}
+
 Result<std::shared_ptr<const Caller>> authenticate_request(const Request& request, const Context& context) {
     NL_TRY(auto caller, authenticate(token_of(request), context));
     if (caller->member && request.peer != fmt::format("{}{}", kMemberPeerPrefix, caller->member->uid)) {
         return std::unexpected(permission_denied());
+    }
+    const auto browser = request.header(kMemberBrowserHeader);
+    if (caller->member && browser) {
+        return member_in_browser(*caller, *browser, context);
     }
     return caller;
 }

@@ -65,6 +65,8 @@ struct Caller {
     Uuid node;
     /// A member of a team, whom a trusted node has identified.
     std::optional<TeamMember> member;
+    /// The member's request comes from a browser, which has fewer rights (member_browser.h).
+    bool is_browser = false;
     /// When the token ends; nothing for never.
     std::optional<WallTime> expires;
 };

@@ -211,6 +211,8 @@ struct ACLRights {
     std::vector<std::string> operator_capabilities{};
     std::string quota{};
     std::string plugin{};
+    /// The caller's own namespace if it is a member of a team, and otherwise "".
+    std::string own_namespace{};
 
     NL_FIELDS(
         ACLRights,
@@ -227,7 +229,8 @@ struct ACLRights {
         (11, operator_),
         (12, operator_capabilities),
         (13, quota),
-        (14, plugin)
+        (14, plugin),
+        (15, own_namespace)
     )
 };
 

@@ -14,6 +14,13 @@ bool is_trusted_node(const Snapshot& snapshot, const Uuid& node) {
            snapshot.variable("default", kRemovedMachinePrefix + node.str()) == nullptr;
 }
 
+Index trusted_since(const Snapshot& snapshot, const Uuid& node) {
+    if (!is_trusted_node(snapshot, node)) {
+        return {};
+    }
+    return snapshot.variable("default", trust_record_path(*snapshot.node(node)))->meta.create_index;
+}
+
 bool is_hidden_from_its_node(const Snapshot& snapshot, const AllocView& alloc) {
     if (!model::is_member_namespace(alloc.namespace_())) {
         return false;

@@ -18,6 +18,9 @@ std::string trust_record_path(const model::Node& node);
 /// Returns false for a node that is unknown or has been removed.
 bool is_trusted_node(const Snapshot& snapshot, const Uuid& node);
 
+/// Returns the index at which the node last became trusted, or 0 if it is not trusted.
+Index trusted_since(const Snapshot& snapshot, const Uuid& node);
+
 /// Returns true for a member's allocation that was placed on an earlier node with the same ID.
 bool is_hidden_from_its_node(const Snapshot& snapshot, const AllocView& alloc);
 

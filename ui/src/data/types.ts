@@ -88,6 +88,7 @@ export interface ACLRights {
   OperatorCapabilities: string[] | null;
   Quota: string;
   Plugin: string;
+  OwnNamespace: string;
 }
 
 export interface ACLRole {
