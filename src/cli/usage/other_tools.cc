@@ -197,11 +197,10 @@ constexpr auto kOtherToolWords = std::to_array<OtherToolWord>({
      "group|switch|sprio|sshare|qstat|queue status|queue ls|queue list",
      "To see the waiting jobs in their order: nomad-lite queue jobs"},
     {"",
-     "sbatch|srun|squeue|sacct|scancel|sinfo|scontrol",
+     "sbatch|srun|squeue|sacct|scancel|sinfo|scontrol|salloc|seff",
      "Slurm's commands follow the word slurm: nomad-lite slurm {word}\n"
      "The native ones are submit, queue jobs, job runs, job stop and node status."},
-    {"", "salloc", "For a shell with cores and GPUs from the queue: nomad-lite job shell -cpus N"},
-    {"", "sstat|seff|sreport", "To see what jobs have used: nomad-lite job runs -usage"},
+    {"", "sstat|sreport", "To see what jobs have used: nomad-lite job runs -usage"},
     {"",
      "cron|crontab|scrontab|schedule|create cronjob|get cronjobs",
      "To run a project on a schedule: nomad-lite deploy -schedule '30 3 * * *'"},

@@ -152,8 +152,8 @@ def test_salloc_runs_its_command_in_a_job_whose_steps_are_numbered(lab):
 
 def test_what_cannot_run_is_refused_by_name_and_not_queued(lab):
     before = len(lab.get("/v1/jobs?namespace=*"))
-    for flags, part in {"-N2": "gang", "--reboot": "--reboot", "-L matlab": "--licenses", "--memry=1G": "--memry", "--mem=900T": "--mem", "-c 9999": "9999 cores", "-G3": "3 GPUs", "-D missing": "missing",
-                        "-d afterok:999999": "999999", "-w elsewhere": "--nodelist"}.items():
+    for flags, part in {"-N2": "gang", "--memry=1G": "--memry", "--mem=900T": "--mem", "-c 9999": "9999 cores", "-G3": "3 GPUs", "-D missing": "missing",
+                        "-d afterok:999999": "999999", "-w elsewhere": "--nodelist", "--reboot": "--reboot", "-L matlab": "--licenses"}.items():
         done = lab.sh("one", f"sbatch {flags} --wrap true", code=1)
         assert done.stdout == "" and done.stderr.startswith("sbatch: error: ") and part in done.stderr, done.stderr
     assert "%g" in lab.sh("one", "squeue -o %g", code=1).stderr
