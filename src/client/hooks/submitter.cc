@@ -125,8 +125,8 @@ public:
         }
         expand_item_templates(facts, c.spec);
         c.spec.config["time_limit_ms"] = c.group.max_run_duration.value_or(Duration{}).ms();
-        c.spec.config["is_retry"] =
-            c.tried_before || !c.alloc.previous_allocation.is_nil() || c.alloc.job->version > 0;
+        c.spec.config["is_retry"] = c.tried_before || !c.alloc.previous_allocation.is_nil() ||
+                                    c.alloc.item_restarts > 0 || c.alloc.job->version > 0;
         return {};
     }
 
