@@ -1,4 +1,5 @@
 // `ui` opens the web UI in the user's browser, optionally at an object's page.
+#include "cli/cluster/member_sign_in.h"
 #include "cli/context.h"
 #include "cli/requests/lookup.h"
 
@@ -53,6 +54,13 @@ Result<std::string> place_of(Api& api, const std::string& typed) {
 }
 
 Result<int> open_page(Context& context, Api& api) {
+    if (is_team_member(api)) {
+        std::string page;
+        if (const std::string typed = context.argument(0); !typed.empty()) {
+            NL_TRY(page, place_of(api, typed));
+        }
+        return show_page_to_member(context, api, "/ui/" + page);
+    }
     if (api.settings().address.starts_with("unix://") && !context.on("show-url")) {
         return failure(
             "A browser cannot open {}, through which this command reaches the agent. For the web "
@@ -117,7 +125,8 @@ void add_ui_commands(Registry& registry) {
         .example("ui -show-url web")
         .bool_flag(
             "authenticate",
-            "Log in to the web interface with the current ACL token, using a one-time token."
+            "Log in to the web interface with the current ACL token, using a one-time token. For "
+            "a team's members, print a link that works once."
         )
         .bool_flag("show-url", "Print the URL instead of opening it.");
 }
