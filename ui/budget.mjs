@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib';
 const KB = 1000;
 const FIRST_SCRIPT_MAX = 70 * KB;
 const FIRST_STYLE_MAX = 15 * KB;
-const ALL_MAX = 400 * KB;
+const ALL_MAX = 440 * KB;
 
 const directory = process.argv[2];
 const html = readFileSync(`${directory}/index.html`, 'utf8');

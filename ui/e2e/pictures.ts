@@ -3,6 +3,7 @@ import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Overview } from '../src/data/types';
+import type { UsageChart, UsageSeries } from '../src/logic/usage';
 import { Agent, closeBrowser, until, visit } from './agent';
 import { openShop } from './shop';
 
@@ -92,6 +93,50 @@ test('the screenshot of an array', async () => {
       await page.getByText(text).first().waitFor();
     const path = join(import.meta.dirname, '../../docs/images/array.png');
     await page.screenshot({ path });
+    expect(statSync(path).size).toBeLessThan(BYTES_MAX);
+  } finally {
+    await closeBrowser();
+    await agent.stop();
+  }
+});
+
+const STEPS = 288;
+const GB = 1024 ** 3;
+
+/** Makes up a day of a machine with 16 cores, because recording one would take a day. */
+function madeUpDay(real: UsageChart): UsageChart {
+  const wave = (at: number) => 0.9 + 0.1 * Math.sin(at / 3);
+  const job = (JobID: string, from: number, to: number, cores: number, gigabytes: number): UsageSeries => {
+    const values = (amount: number) =>
+      Array.from({ length: STEPS }, (_, at) => (at >= from && at < to ? Math.round(amount * wave(at + from)) : 0));
+    return { Namespace: 'default', JobID, Millicores: values(cores * 1000), MemoryBytes: values(gigabytes * GB) };
+  };
+  const Jobs = [job('database', 0, STEPS, 1, 8), job('align', 40, 150, 12, 30), job('train', 170, STEPS, 6, 40)];
+  const OtherJobs = job('', 0, STEPS, 0.4, 2);
+  const sum = (factor: number): UsageSeries => {
+    const all = [...Jobs, OtherJobs];
+    const of = (field: 'Millicores' | 'MemoryBytes') =>
+      Array.from({ length: STEPS }, (_, at) => factor * all.reduce((total, one) => total + (one[field]?.[at] ?? 0), 0));
+    return { ...OtherJobs, Millicores: of('Millicores'), MemoryBytes: of('MemoryBytes') };
+  };
+  return { ...real, Jobs, OtherJobs, Total: sum(1.05), Reserved: sum(0), Gaps: null };
+}
+
+test("the screenshot of a node's history", async () => {
+  const agent = await Agent.start();
+  try {
+    await agent.nodeReady();
+    const [{ ID: id }] = await agent.call<[{ ID: string }]>('GET', '/v1/nodes');
+    const { page } = await visit(`${agent.url}/ui/`, { viewport: { width: 1280, height: 800 }, colorScheme: 'light' });
+    const node = await agent.call<object>('GET', `/v1/node/${id}`);
+    const NodeResources = { Cpu: { TotalCpuCores: 16 }, Memory: { MemoryMB: 65_536 } };
+    const day = madeUpDay(await agent.call<UsageChart>('GET', `/v1/usage/node/${id}?range=1d`));
+    await page.route(`**/v1/node/${id}`, (route) => route.fulfill({ json: { ...node, NodeResources } }));
+    await page.route('**/v1/usage/node/*', (route) => route.fulfill({ json: day }));
+    await page.goto(`${agent.url}/ui/clients/${id}?range=1d`);
+    await page.getByRole('figure', { name: 'Memory chart' }).locator('canvas').waitFor();
+    const path = join(import.meta.dirname, '../../docs/images/usage.png');
+    await page.getByRole('region', { name: 'History' }).screenshot({ path });
     expect(statSync(path).size).toBeLessThan(BYTES_MAX);
   } finally {
     await closeBrowser();

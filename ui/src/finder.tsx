@@ -11,6 +11,7 @@ import { short } from './logic/format';
 import { NAVIGATION } from './navigation';
 import { Dialog } from './parts/dialog';
 import { Icon, type IconName } from './parts/icon';
+import { deniedText } from './parts/small';
 import { to } from './router';
 
 interface Found {
@@ -63,7 +64,7 @@ function jobHit({ ID, Scope }: Found, command: Command, missingCapability: Capab
   const { icon = 'jobs', text = '', target = to.job, needs } = VERBS[command.verb] ?? {};
   const act = () => {
     if (needs?.every((one) => missingCapability(one, namespace))) {
-      notify({ tone: 'off', text: `Your token lacks ${needs[0]}` });
+      notify({ tone: 'off', text: deniedText(needs[0] ?? '') });
     } else {
       import('./commands')
         .then(({ executeCommand }) => executeCommand(command, { ID: id, Namespace: namespace }))

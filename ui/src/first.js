@@ -24,7 +24,7 @@
     document.head.append(link);
   }
   // Parameters can change the requests, and a one-time token must be exchanged first.
-  if (location.search) return;
+  if (location.search || location.hash.startsWith('#sign-in=')) return;
   const jobs = '/v1/jobs/statuses?namespace=*&include_children=false&counts=true';
   const asked = {
     '': ['/v1/acl/rights', '/v1/overview?namespace=*'],

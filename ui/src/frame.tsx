@@ -1,6 +1,6 @@
 // The layout around every page: navigation, search, connection status and account.
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { checkSignIn, onStorageChange, sessionExpired, token } from './data/client';
+import { checkSignIn, isMember, onStorageChange, sessionExpired, token } from './data/client';
 import { connection, followable, lostAt, paused } from './data/live';
 import { usePermissions } from './data/permissions';
 import { leaderless, useRead } from './data/read';
@@ -206,9 +206,11 @@ export function Frame({ children }: { children: preact.ComponentChildren }) {
         <span class="grow" />
         <Connection />
         <Account />
-        <Action icon="plus" href={href('/ui/jobs/run')} denied={missingCapability('submit-job')}>
-          <span>Run job</span>
-        </Action>
+        {!isMember.value && (
+          <Action icon="plus" href={href('/ui/jobs/run')} denied={missingCapability('submit-job')}>
+            <span>Run job</span>
+          </Action>
+        )}
       </header>
       <Navigation close={() => setOpen(false)} />
       {open && <button type="button" class="veil" aria-label="Close the navigation" onClick={() => setOpen(false)} />}
@@ -266,10 +268,14 @@ function SessionExpiry() {
     <div class={`sign-in-ends ${ended ? 'ended' : ''}`} role={ended ? 'alert' : undefined}>
       <span>
         {ended
-          ? 'Your session has expired: your token is no longer valid. Unsaved input is preserved.'
+          ? `Your session has expired${isMember.value ? '' : ': your token is no longer valid. Unsaved input is preserved'}.`
           : `Your session expires ${over ? 'now' : `in ${duration(Math.ceil(left / 60_000) * 60_000)}`}.`}
       </span>
-      {asks ? (
+      {isMember.value ? (
+        <span>
+          For a new link, run <code>nomad-lite ui -authenticate</code>.
+        </span>
+      ) : asks ? (
         <SignIn beside done={() => setAsks(false)} />
       ) : (
         <Action icon="user" onClick={() => setAsks(true)}>

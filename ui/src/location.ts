@@ -79,6 +79,21 @@ export function setParams(values: Record<string, string>): void {
   }
 }
 
+export const SIGN_IN_FRAGMENT = '#sign-in=';
+
+/** Removes the one-time code of a member's link from the URL and returns it, or returns "". */
+export function takeSignInCode(): string {
+  const next = new URL(here.value);
+  if (!next.hash.startsWith(SIGN_IN_FRAGMENT)) {
+    return '';
+  }
+  const code = next.hash.slice(SIGN_IN_FRAGMENT.length);
+  next.hash = '';
+  history.replaceState(null, '', next);
+  here.value = next;
+  return code;
+}
+
 /** The namespace that lists show: `*` for all. */
 export const namespace = computed(() => search.value.get('namespace') || '*');
 

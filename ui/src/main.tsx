@@ -8,13 +8,13 @@ import './parts/bar';
 import './parts/search';
 import './parts/table';
 import { reloadWhenReachable } from './code';
-import { exchangeOneTimeToken } from './data/client';
+import { exchangeOneTimeToken, signInAsMember } from './data/client';
 import { startLive } from './data/live';
 import { usePermissions } from './data/permissions';
 import { Finder } from './finder';
 import { Frame } from './frame';
 import { startKeys } from './keys';
-import { param, place, setParams } from './location';
+import { param, place, SIGN_IN_FRAGMENT, setParams, takeSignInCode } from './location';
 import { entryOf } from './navigation';
 import { loadPage } from './pages';
 import { Questions } from './parts/dialog';
@@ -97,14 +97,21 @@ startKeys();
 const LIVE_AFTER_MS = 500;
 
 async function begin(): Promise<void> {
+  const failed = (error: Error) => notify({ tone: 'bad', text: `Failed to sign in with this link: ${error.message}` });
   // Remove the one-time token of `nomad-lite ui -authenticate` from the URL.
   const once = param('ott');
   if (once) {
     setParams({ ott: '' });
-    await exchangeOneTimeToken(once).catch((error: Error) =>
-      notify({ tone: 'bad', text: `Failed to sign in with this link: ${error.message}` }),
-    );
+    await exchangeOneTimeToken(once).catch(failed);
   }
+  const code = takeSignInCode();
+  if (code) {
+    await signInAsMember(code).catch(failed);
+  }
+  // A link that is pasted into an open tab changes only the fragment, which loads nothing.
+  addEventListener('hashchange', () => {
+    if (location.hash.startsWith(SIGN_IN_FRAGMENT)) location.reload();
+  });
   render(<App />, document.getElementById('app') as HTMLElement);
   // Starting the worker would delay the first render. The stream replays the events from the meantime.
   setTimeout(startLive, LIVE_AFTER_MS);

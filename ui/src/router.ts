@@ -61,6 +61,7 @@ export const JOB_TABS = [
   'runs',
   'items',
   'outputs',
+  'usage',
 ] as const;
 
 const LISTS: Record<string, PageName> = {

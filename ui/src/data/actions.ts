@@ -8,7 +8,7 @@ import { placementFailure, waitsForStart } from '../logic/status';
 import { ask } from '../parts/dialog';
 import { type Notice, notify } from '../parts/notice';
 import { to } from '../router';
-import { type ApiError, api, type Options } from './client';
+import { type ApiError, api, isMember, type Options } from './client';
 import { onChange } from './live';
 import type {
   AllocListStub,
@@ -191,7 +191,7 @@ export async function stopJob(job: Named, running: number, purge = false): Promi
     title: `${purge ? 'Purge' : 'Stop'} ${job.ID}?`,
     effect: purge
       ? `Stops ${plural(running, 'allocation')} and deletes the job and all its versions.`
-      : `Stops ${plural(running, 'allocation')}. You can start the job again later.`,
+      : `Stops ${plural(running, 'allocation')}. ${isMember.value ? 'To run it again, you need the command line' : 'You can start the job again later'}.`,
     action: purge ? 'Purge' : 'Stop',
     danger: true,
     ...(purge ? { typed: job.ID } : { options: [{ name: 'now', text: 'Skip the shutdown delay' }] }),

@@ -1,5 +1,5 @@
 // Requests to the agent's API.
-import { signal } from '@preact/signals';
+import { computed, signal } from '@preact/signals';
 import { param } from '../location';
 import { settings } from '../settings';
 
@@ -14,6 +14,8 @@ function storedToken(): string {
   }
 }
 export const token = signal(storedToken());
+/** True if a team's member has signed in with the link of `nomad-lite ui -authenticate`. */
+export const isMember = computed(() => token.value.startsWith('browser:'));
 /** True if the token has expired or was revoked. */
 export const sessionExpired = signal(false);
 
@@ -115,7 +117,9 @@ export async function checkSignIn(): Promise<void> {
   checkedAt = Date.now();
   const secret = token.value;
   const headers = { 'X-Nomad-Token': secret };
-  checking = secret && fetch(apiUrl('/v1/acl/token/self'), { headers }).catch((): 'none' => 'none');
+  // A member has no ACL token.
+  const own = isMember.value ? '/v1/acl/rights' : '/v1/acl/token/self';
+  checking = secret && fetch(apiUrl(own), { headers }).catch((): 'none' => 'none');
   const response = await checking;
   if (!response || secret !== token.value) {
     return;
@@ -203,4 +207,18 @@ export async function exchangeOneTimeToken(once: string): Promise<void> {
     body: { OneTimeSecretID: once },
   });
   setToken(body.Token.SecretID, 'browser');
+}
+
+const MEMBER_SESSION = '/v1/submitter/session';
+
+export async function signInAsMember(code: string): Promise<void> {
+  const { body } = await api<{ Token: string }>(MEMBER_SESSION, { method: 'PUT', token: '', body: { Code: code } });
+  setToken(body.Token, 'browser');
+}
+
+/** Forgets the token. A member's session also ends on the agent, and this fails if the agent cannot be reached. */
+export async function signOut(): Promise<void> {
+  const session = isMember.value ? token.value : '';
+  setToken('', 'browser');
+  if (session) await api(MEMBER_SESSION, { method: 'DELETE', token: session });
 }

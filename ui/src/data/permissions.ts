@@ -86,6 +86,8 @@ export function missingVariableCapability(
 interface PermissionState {
   permissions: TokenPermissions | undefined;
   missingCapability: CapabilityCheck;
+  /** As `missingCapability('submit-job')`, but a team's member may cancel and rerun their own jobs without it. */
+  missingToCancelOrRerun: (namespace: string) => string;
   unknown: boolean;
   /** Returns true once the permissions have loaded and allow the request. */
   canRead: (capability: string, namespace?: string) => boolean;
@@ -102,6 +104,8 @@ export function usePermissions(): PermissionState {
   return {
     permissions: data,
     missingCapability,
+    missingToCancelOrRerun: (namespace) =>
+      data?.OwnNamespace === namespace ? '' : missingCapability('submit-job', namespace),
     unknown: !data && !!error,
     canRead: (...what) => settled && !missingCapability(...what),
   };

@@ -22,6 +22,9 @@ export const useRun = (job: Pick<Job, 'ID' | 'Namespace'> | undefined, version =
     { topics: ['Run', 'Allocation', 'Job'], owner: job?.ID ?? '', reset: true },
   );
 
+/** Returns true for a step that a rerun of the failed steps starts again. */
+export const isBroken = (step: Step): boolean => ['failed', 'unreached', 'stopped'].includes(step.State);
+
 type Named = Pick<Job, 'ID' | 'Namespace'>;
 
 const change = (job: Named, what: string, body: object = {}) =>

@@ -11,6 +11,7 @@ import { Age } from '../frame';
 import { go, href, param, search } from '../location';
 import { time } from '../logic/format';
 import { isArray, opensOnItems } from '../logic/job_items';
+import { isMemberNamespace } from '../logic/members';
 import { isWorkflow } from '../logic/runs/steps';
 import { tally } from '../logic/status';
 import { missingExecCapability } from '../logic/terminals';
@@ -51,6 +52,7 @@ const TABS: { name: (typeof JOB_TABS)[number]; text: string; Body: Tab; when?: (
     when: (job) => isWorkflow(job) && !isParent(job),
   },
   { name: 'items', text: 'Items', Body: JobItems, when: isArray },
+  { name: 'usage', text: 'Usage', Body: lazyPart(() => import('./job/usage')) },
   { name: 'outputs', text: 'Output files', Body: lazyPart(() => import('./job/outputs')), when: hasOutputs },
   {
     name: 'dispatch',
@@ -74,7 +76,7 @@ const TABS: { name: (typeof JOB_TABS)[number]; text: string; Body: Tab; when?: (
     when: (job) => ['service', 'system'].includes(job.Type),
   },
   { name: 'evaluations', text: 'Evaluations', Body: JobEvaluations },
-  { name: 'variables', text: 'Variables', Body: JobVariables },
+  { name: 'variables', text: 'Variables', Body: JobVariables, when: (job) => !isMemberNamespace(job.Namespace) },
 ];
 
 /** Returns true if the job has natively registered services. Consul services are not shown here. */
@@ -95,7 +97,7 @@ export default function JobPage({ place }: { place: Place }) {
 function Readable({ place, namespace }: { place: Place; namespace: string }) {
   const { id } = place;
   const url = `/v1/job/${encodeURIComponent(id)}`;
-  const { missingCapability } = usePermissions();
+  const { missingCapability, missingToCancelOrRerun } = usePermissions();
   const job = useRead<Job>(url, { namespace }, { topics: ['Job'], owner: id });
   const row = useJob(id, namespace);
   const allocations = useChanges(namespace, id);
@@ -256,7 +258,7 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
               Start
             </Action>
           ) : (
-            <Action icon="stop" denied={submit} onClick={() => void stopJob(named, running)}>
+            <Action icon="stop" denied={missingToCancelOrRerun(namespace)} onClick={() => void stopJob(named, running)}>
               Stop
             </Action>
           )}

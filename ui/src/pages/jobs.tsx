@@ -20,6 +20,7 @@ import { Action, Empty, StatusText, Time } from '../parts/small';
 import { type Column, Table } from '../parts/table';
 import { to } from '../router';
 import { TruncationNote } from './shared/filter';
+import { FirstJob } from './shared/first_job';
 import { measured, usedColumns } from './shared/usage';
 
 /** Matches input that is a server-side filter expression instead of search terms. */
@@ -220,10 +221,7 @@ export default function Jobs() {
         <Problem error={error} what="jobs" />
       ) : rows.length === 0 && !search && !filter && !status ? (
         <Empty title={namespace.value === '*' ? 'No jobs yet' : `No jobs in namespace ${namespace.value}`}>
-          <p>A job specifies what to run, how many instances, and with which resources.</p>
-          <Action kind="main" icon="plus" href={href('/ui/jobs/run')} denied={missingCapability('submit-job')}>
-            Run a job
-          </Action>
+          <FirstJob>A job specifies what to run, how many instances, and with which resources.</FirstJob>
         </Empty>
       ) : (
         <>

@@ -25,6 +25,8 @@ import { Action, Empty, Id, jobName, StatusText, Time } from '../parts/small';
 import { type Column, Table } from '../parts/table';
 import { type Place, to } from '../router';
 import './allocation.css';
+import { NodeHistory } from './node/history';
+import Gpus from './shared/gpus';
 import { DrainProgress, isSystem } from './shared/leaving';
 import { Monitor } from './shared/monitor';
 import { NodeMeta } from './shared/node_meta';
@@ -194,6 +196,8 @@ export default function NodePage({ place }: { place: Place }) {
       {(drains || (node.LastDrain && node.SchedulingEligibility !== 'eligible')) && (
         <DrainProgress node={node} allocations={allocations} />
       )}
+      <Gpus node={id} />
+      <NodeHistory node={node} />
       <Section title="Allocations" aside={plural(live.length, 'running allocation')}>
         {live.length > 0 ? (
           <Table

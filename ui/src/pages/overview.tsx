@@ -9,18 +9,22 @@ import { href, namespace } from '../location';
 import { launchOf, plural, short } from '../logic/format';
 import { allocStatus, changedAt, type Status, type Tone } from '../logic/status';
 import { StatusIcon } from '../parts/icon';
+import { lazyPart } from '../parts/lazy';
 import { AccessDenied, Page, Problem, Section } from '../parts/page';
-import { Action, Empty, jobName, StatusText, Time } from '../parts/small';
+import { Empty, jobName, StatusText, Time } from '../parts/small';
 import { type Column, Table } from '../parts/table';
 import { to } from '../router';
 import { LastRuns } from './overview/last_runs';
 import { lostLeader, ProblemList } from './overview/problems';
 import { ResourceUsage } from './overview/resource_usage';
+import { FirstJob } from './shared/first_job';
 import { NodeLink } from './shared/node_link';
 import { usageColumns } from './shared/usage';
 import './overview.css';
 
 const CHANGES_SHOWN = 10;
+
+const Gpus = lazyPart(() => import('./shared/gpus'));
 
 const sum = (counts: Record<string, number> | null): number =>
   Object.values(counts ?? {}).reduce((all, one) => all + one, 0);
@@ -35,7 +39,7 @@ export default function Overview() {
 
 function Cluster() {
   const chosen = namespace.value;
-  const { missingCapability, canRead } = usePermissions();
+  const { canRead } = usePermissions();
   const { data, error, at } = useOverview(chosen);
   const health = useRead<OperatorHealthReply>(
     canRead('operator:read') ? '/v1/operator/autopilot/health' : '',
@@ -97,17 +101,15 @@ function Cluster() {
       {count > 0 && <ProblemList problems={problems} count={count} />}
       {jobs === 0 && (
         <Empty title="No jobs yet">
-          <p>
+          <FirstJob>
             A job specifies what to run, how many instances, and with which resources. Start from a template or your own
             job file.
-          </p>
-          <Action kind="main" icon="plus" href={href('/ui/jobs/run')} denied={missingCapability('submit-job')}>
-            Run a job
-          </Action>
+          </FirstJob>
         </Empty>
       )}
       <LastRuns strips={data.Runs ?? []} />
       <ResourceUsage namespace={chosen} />
+      <Gpus />
       {usage.data && usage.data.All.Nodes > 0 && (
         <Section title="Cluster capacity" aside="reserved for allocations">
           <Table

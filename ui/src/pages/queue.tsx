@@ -9,6 +9,7 @@ import { Empty, Time } from '../parts/small';
 import { Chart } from '../parts/spark';
 import { type Column, Table } from '../parts/table';
 import { to } from '../router';
+import Gpus from './shared/gpus';
 
 const READ_MS = 3000;
 const JOBS_MAX = 100;
@@ -117,6 +118,7 @@ export default function QueuePage() {
           ))}
         </>
       )}
+      <Gpus />
       {running.data && running.data.length > 0 && (
         <Section
           title={

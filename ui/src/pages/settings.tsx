@@ -1,6 +1,6 @@
 // Sign-in, permissions and appearance settings. Identity providers redirect to /ui/settings/tokens.
 import { useEffect, useState } from 'preact/hooks';
-import { api, setToken } from '../data/client';
+import { api, setToken, signOut } from '../data/client';
 import { type TokenPermissions, usePermissions } from '../data/permissions';
 import { goBack, href, param, search } from '../location';
 import { time } from '../logic/format';
@@ -109,10 +109,12 @@ function Account({ permissions }: { permissions: TokenPermissions }) {
       title="Account"
       tools={
         <Action
-          onClick={() => {
-            setToken('', 'browser');
-            notify({ tone: 'good', text: 'Signed out' });
-          }}
+          onClick={() =>
+            void signOut().then(
+              () => notify({ tone: 'good', text: 'Signed out' }),
+              (error: Error) => notify({ tone: 'bad', text: `Signed out only in this browser: ${error.message}` }),
+            )
+          }
         >
           Sign out
         </Action>

@@ -1,6 +1,7 @@
 // Small components for statuses, times, IDs and buttons.
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
+import { isMember } from '../data/client';
 import { backupName, dayAndTime, exact, launchOf, relative, short } from '../logic/format';
 import type { Status } from '../logic/status';
 import { times } from '../settings';
@@ -78,9 +79,15 @@ interface ActionProps {
   shortcut?: string;
 }
 
+/** Explains a missing capability. No policy could give it to a team's member. */
+export const deniedText = (capability: string): string =>
+  isMember.value
+    ? 'In a browser, members can only read, cancel and rerun their jobs'
+    : `Your token lacks ${capability}`;
+
 export function Action(props: ActionProps) {
   const { children, icon, kind = '', denied, onClick, href, label, pressed, type, disabled, shortcut } = props;
-  const lacks = denied && `Your token lacks ${denied}`;
+  const lacks = denied && deniedText(denied);
   const look = {
     class: `button ${kind}`,
     title: lacks ? lacks : shortcut ? `${label ?? children} (${shortcut})` : label,
@@ -134,6 +141,13 @@ export function Empty({ title, children }: { title: string; children?: Component
 
 /** A placeholder for data that the token cannot read. */
 export function MissingCapability({ capability, what }: { capability: string; what: string }) {
+  if (isMember.value) {
+    return (
+      <Empty title={`You cannot see ${what}`}>
+        <p>Members see their own jobs and logs. The queue shows what the others are running.</p>
+      </Empty>
+    );
+  }
   return (
     <Empty title={`Your token cannot read ${what}`}>
       <p>

@@ -12,6 +12,7 @@ import {
   type Items,
   kindOf,
   nameOf,
+  opensOnItems,
   rankOf,
   reasonOf,
   remainingMs,
@@ -25,6 +26,7 @@ import { type Column, Table } from '../../parts/table';
 import { to } from '../../router';
 import { Filter, filterRows } from '../shared/filter';
 import { LastLines } from '../shared/last_lines';
+import { ArrayActions, CancelItem } from './item_actions';
 import { ItemsPlot } from './items_plot';
 import { Reasons } from './reasons';
 import type { JobTabProps } from './tab';
@@ -53,6 +55,13 @@ function RunTime({ item }: { item: Item }) {
   const ms = item.Outcome === 'running' && item.StartTime > 0 ? now.value - item.StartTime / 1e6 : tookMs(item);
   return <>{ms === undefined ? '' : duration(ms)}</>;
 }
+
+const cancelColumn = (job: Job): Column<Item> => ({
+  id: 'cancel',
+  title: 'Cancel',
+  width: '70px',
+  cell: (one) => <CancelItem job={job} item={one} />,
+});
 
 const columnsOf = (job: Job): Column<Item>[] => [
   { id: 'item', title: 'Input', width: '42%', sort: (one) => one.Index, cell: (one) => <Input job={job} item={one} /> },
@@ -87,6 +96,7 @@ const columnsOf = (job: Job): Column<Item>[] => [
     sort: (one) => one.PeakMemoryBytes,
     cell: (one) => (one.PeakMemoryBytes > 0 ? bytes(one.PeakMemoryBytes) : ''),
   },
+  ...(opensOnItems(job) ? [cancelColumn(job)] : []),
 ];
 
 /** Limits the list to a kind or a reason, or shows all items again. */
@@ -100,7 +110,14 @@ function timeText(items: Items, isPaused: boolean): string {
   return items.Running > 0 ? 'the time remaining is known once an item has ended' : '';
 }
 
-function Progress({ items, kinds, isPaused }: { items: Items; kinds: ItemGroup[]; isPaused: boolean }) {
+interface ProgressProps {
+  job: Job;
+  items: Items;
+  kinds: ItemGroup[];
+  isPaused: boolean;
+}
+
+function Progress({ job, items, kinds, isPaused }: ProgressProps) {
   const ended = items.Total - items.Waiting - items.Running;
   // Finished work fills the bar from the left, and waiting items are its empty part.
   const filled = ['succeeded', 'failed', 'lost', 'cancelled', 'stopped', 'running'].flatMap(
@@ -111,6 +128,7 @@ function Progress({ items, kinds, isPaused }: { items: Items; kinds: ItemGroup[]
     <Section
       title={`${count(ended)} of ${count(items.Total)} items have ended`}
       aside={items.Reason || timeText(items, isPaused)}
+      tools={opensOnItems(job) && <ArrayActions job={job} />}
     >
       <div class="bar items-bar" aria-hidden="true">
         {filled.map((one) => (
@@ -191,7 +209,7 @@ export default function JobItems({ job, row, allocations }: JobTabProps) {
   return (
     <>
       <Age at={at} error={error} />
-      <Progress items={data} kinds={kinds} isPaused={verdict?.Word === 'paused'} />
+      <Progress job={job} items={data} kinds={kinds} isPaused={verdict?.Word === 'paused'} />
       {row && verdict && (
         <Reasons
           job={job}

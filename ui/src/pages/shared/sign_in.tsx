@@ -167,6 +167,7 @@ export function SignIn({ done, beside = false }: SignInProps) {
       </label>
       <p class="dim sign-in-hint">
         Enter the secret ID from your administrator, or the one that <code>nomad-lite acl bootstrap</code> printed.
+        Members of a team need none: run <code>nomad-lite ui -authenticate</code> and open its link.
       </p>
       <label class="check">
         <input type="checkbox" checked={tabOnly} onChange={(event) => setTabOnly(event.currentTarget.checked)} />

@@ -1,5 +1,7 @@
 // Shows a verdict's last error, hint and link.
+import { usePermissions } from '../../data/permissions';
 import type { Subject, Verdict } from '../../data/types';
+import { hintFor } from '../../logic/members';
 import { to } from '../../router';
 import './verdict.css';
 
@@ -39,14 +41,17 @@ export const LastError = ({ verdict }: { verdict: Verdict }) =>
   verdict.LastError ? <code class="last-error">{verdict.LastError}</code> : null;
 
 /** Shows a hint. Commands in quotes or at its end can be selected with one click. */
-export const Help = ({ verdict }: { verdict: Verdict }) => (
-  <span class="help">
-    {verdict.Help.split(/["`](nomad-lite [^"`]+)["`]|(?<=: )(nomad-lite .+)$/).map((part, at) =>
-      // biome-ignore lint/suspicious/noArrayIndexKey: parts of a sentence never move
-      part && at % 3 ? <code key={at}>{part}</code> : part,
-    )}
-  </span>
-);
+export function Help({ verdict }: { verdict: Verdict }) {
+  const hint = hintFor(verdict.Help, usePermissions().permissions?.OwnNamespace ?? '');
+  return (
+    <span class="help">
+      {hint.split(/["`](nomad-lite [^"`]+)["`]|(?<=: )(nomad-lite .+)$/).map((part, at) =>
+        // biome-ignore lint/suspicious/noArrayIndexKey: parts of a sentence never move
+        part && at % 3 ? <code key={at}>{part}</code> : part,
+      )}
+    </span>
+  );
+}
 
 /** Shows a problem's details below the page heading. */
 export const Advice = ({ verdict }: { verdict: Verdict | null | undefined }) =>

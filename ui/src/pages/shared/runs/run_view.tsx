@@ -2,7 +2,7 @@
 
 import { type OutputFilesResult, useOutputFiles } from '../../../data/outputs';
 import { usePermissions } from '../../../data/permissions';
-import { cancelRun, pauseRun, runAgain, useRun } from '../../../data/runs';
+import { cancelRun, isBroken, pauseRun, runAgain, useRun } from '../../../data/runs';
 import type { AllocListStub, Job } from '../../../data/types';
 import { Age } from '../../../frame';
 import { href, param, setParams } from '../../../location';
@@ -39,7 +39,7 @@ interface RunViewProps {
 }
 
 export default function RunView({ job, allocations, version = '' }: RunViewProps) {
-  const { missingCapability } = usePermissions();
+  const { missingCapability, missingToCancelOrRerun } = usePermissions();
   const { data, error, at } = useRun(job, version);
   const kept = useOutputFiles(job, data?.JobVersion ?? job.Version);
   const run = data && withRestarts(data, allocations, Date.now());
@@ -57,9 +57,9 @@ export default function RunView({ job, allocations, version = '' }: RunViewProps
   const goes = run.State === 'running';
   // The page heading already shows the status of a batch job's latest run.
   const showsState = begun && (version || job.Type !== 'batch');
-  const broken = steps.some((one) => ['failed', 'unreached', 'stopped'].includes(one.State));
+  const broken = steps.some(isBroken);
   // Only the latest version's run can be changed.
-  const denied = missingCapability('submit-job', job.Namespace);
+  const denied = missingToCancelOrRerun(job.Namespace);
   const changeable = begun && run.JobVersion === job.Version && !job.Stop;
   return (
     <>
@@ -101,7 +101,11 @@ export default function RunView({ job, allocations, version = '' }: RunViewProps
             )}
             {changeable && goes && (
               <>
-                <Action icon={run.Paused ? 'play' : 'pause'} denied={denied} onClick={() => void pauseRun(job, run)}>
+                <Action
+                  icon={run.Paused ? 'play' : 'pause'}
+                  denied={missingCapability('submit-job', job.Namespace)}
+                  onClick={() => void pauseRun(job, run)}
+                >
                   {run.Paused ? 'Continue' : 'Pause'}
                 </Action>
                 <Action kind="danger" icon="stop" denied={denied} onClick={() => void cancelRun(job, run)}>
