@@ -67,6 +67,19 @@ public:
         job.after.push_back({std::string(model::kSubmissionDependency) + other, until});
         return job;
     }
+    /// An array as `job submit` marks it.
+    static model::Job submitted_array(std::int64_t count, std::int64_t max_failures = 0) {
+        model::Job job = command("a", count);
+        job.meta[model::kSubmittedMeta] = model::kSubmittedDetached;
+        if (max_failures > 0) {
+            job.meta[model::kMaxFailuresMeta] = std::to_string(max_failures);
+        }
+        return job;
+    }
+    static model::Job with_memory(model::Job job, std::int64_t memory_mb) {
+        job.task_groups[0].tasks[0].resources->memory_mb = memory_mb;
+        return job;
+    }
     static model::Job with_retry(model::Job job) {
         job.task_groups[0].reschedule_policy = model::ReschedulePolicy{
             .attempts = 1, .interval = hours(24), .delay = seconds(5), .delay_function = "constant"
@@ -369,6 +382,59 @@ TEST_F(SubmissionControls, RequeueingNeitherUsesNorReturnsAnAttempt) {
     EXPECT_EQ(outcomes("a"), "failed: failed");
 }
 
+TEST_F(SubmissionControls, NewLimitsApplyToTheFailedAndUnstartedItemsOfTheSameRun) {
+    failing = {"a1"};
+    submit(submitted_array(6));
+    EXPECT_EQ(take_starts(seconds(12)), (Starts{"a0", "a1", "a2", "a3"}));
+    failing.clear();
+    submit(with_memory(stored("a"), 20));
+    cluster.restore(cluster.save());
+    EXPECT_EQ(stored("a").version, 0U);
+    EXPECT_EQ(outcomes("a"), "running: succeeded waiting running running waiting waiting");
+    for (const Uuid& id : cluster.live("a")) {
+        EXPECT_EQ(cluster.snapshot().alloc(id)->group().tasks[0].resources->memory_mb, 10);
+    }
+    EXPECT_EQ(take_starts().size(), 3U);
+    std::vector<std::int64_t> memory;
+    for (const JobItem& item : items("a").items) {
+        memory.push_back(item.memory_mb);
+    }
+    EXPECT_EQ(memory, (std::vector<std::int64_t>{10, 20, 10, 10, 20, 20}));
+    EXPECT_EQ(items("a").status, "complete");
+}
+
+TEST_F(SubmissionControls, AnItemThatFailsUnderItsOldLimitsRunsOnceMore) {
+    failing = {"a0"};
+    submit(submitted_array(2));
+    submit(with_memory(stored("a"), 20));
+    EXPECT_EQ(take_starts().size(), 3U);
+    EXPECT_EQ(outcomes("a"), "failed: failed succeeded");
+    EXPECT_EQ(items("a").items.at(0).memory_mb, 20);
+}
+
+TEST(ArrayRepairs, WaitForTheFeatureLevel) {
+    SubmissionLab lab(state::kArrayRepairsLevel - 1);
+    lab.submit(SubmissionLab::submitted_array(4));
+    lab.submit(SubmissionLab::with_memory(lab.stored("a"), 20));
+    EXPECT_EQ(lab.stored("a").version, 1U);
+}
+
+TEST_F(SubmissionControls, AnArrayHaltsAtItsFailureLimitUntilItIsResumed) {
+    failing = {"a0", "a1"};
+    submit(submitted_array(5, 2));
+    EXPECT_EQ(take_starts(), (Starts{"a0", "a1"}));
+    EXPECT_EQ(outcomes("a"), "failed: failed failed stopped stopped stopped");
+    failing = {"a4"};
+    resume("a");
+    EXPECT_EQ(take_starts().size(), 5U);
+
+    // The limit is not a part of the work, so changing it repeats no success.
+    failing.clear();
+    submit(submitted_array(5));
+    EXPECT_EQ(take_starts(), Starts{"a4"});
+    EXPECT_EQ(items("a").status, "complete");
+}
+
 TEST(SubmissionHistories, AnArrayEndsAndNoItemRunsTwiceAtOnce) {
     constexpr std::uint32_t kItems = 8;
     for (std::uint64_t seed = 0; seed < 60; ++seed) {
@@ -383,7 +449,7 @@ TEST(SubmissionHistories, AnArrayEndsAndNoItemRunsTwiceAtOnce) {
                 EXPECT_TRUE(alloc.client_terminal() || running.insert(alloc.name_index()).second);
             }
         };
-        model::Job job = SubmissionLab::with_retry(SubmissionLab::command("a", kItems));
+        model::Job job = SubmissionLab::with_retry(SubmissionLab::submitted_array(kItems));
         job.task_groups[0].max_parallel = static_cast<std::int64_t>(draw.below(3));
         lab.submit(job);
         for (int step = 0; step < 12; ++step) {
@@ -394,7 +460,8 @@ TEST(SubmissionHistories, AnArrayEndsAndNoItemRunsTwiceAtOnce) {
             } else if (action < 6 && !live.empty()) {
                 lab.requeue(live.at(draw.below(live.size())));
             } else if (action == 6) {
-                lab.resume("a");
+                const auto memory_mb = static_cast<std::int64_t>(10 + draw.below(2));
+                lab.submit(SubmissionLab::with_memory(lab.stored("a"), memory_mb));
             } else {
                 lab.cluster.fail_over();
             }

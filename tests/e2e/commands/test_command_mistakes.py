@@ -183,3 +183,20 @@ def test_a_mistake_takes_effect_or_is_refused(lab, mistake):
         problems = list(pool.map(lambda command: mistake(lab, command), commands))
     found = [f"{command.path}: {problem}" for command, problem in zip(commands, problems, strict=True) if problem]
     assert not found, "\n".join(found)
+
+
+@pytest.mark.parametrize("words, code, said", [
+    ("-here -dry-run -each-row t.csv echo {1} {smaple}", 0, "{smaple} names no column"),
+    ("-dry-run -upload . -name fit echo hello", 0, "echo hello"),
+    ("-each-row t.csv echo", 2, "requires -here"),
+    ("-here -each-row t.csv -each-line t.csv echo", 2, "cannot be combined"),
+    ("-max-failures 1 echo", 2, "requires -each"),
+    ("-max-failures -1 -each t.csv echo", 2, "at least 0"),
+    ("-name a/b echo", 2, "letters, digits"),
+    ("-dry-run -resume shop", 2, "cannot be combined"),
+    ("-name fit -attach shop", 2, "cannot be combined"),
+])
+def test_a_preview_or_a_misused_flag_of_submit_sends_nothing(lab, words, code, said):
+    (lab.directory / "t.csv").write_text("sample,size\nleft,1\n")
+    run = lab.run(Command("job submit", ""), *words.split())
+    assert (run.code, run.requests) == (code, []) and said in run.output and "gets {1}" not in run.output, run.output

@@ -199,7 +199,7 @@ def test_down_deletes_only_the_project_s_own_volumes(agent, tmp_path):
 def test_submit_and_the_logs_of_a_submitted_job(shop):
     done = shop.run("submit", "-driver", "raw_exec", "-namespace", "default", "echo", "{1}", ":::", "a")
     job = done.stdout.split()[0]
-    assert "gets ::: and" in done.stderr and "gets {1} as it is" in done.stderr
+    assert "gets ::: and" in done.stderr and "gets {1} as it is" in done.stderr and "-each-row" in done.stderr
     assert "only once" in shop.refused("submit", "-attach", "other", "-attach", job)
     shop.run("submit", "-attach", job)
     assert shop.run("logs", job, "-raw").stdout == "{1} ::: a\n" and f"submit -resume {job}" in shop.refused("restart", job)
@@ -220,7 +220,8 @@ def test_flags_may_follow_the_arguments(shop):
     ("secrets set A=b", "var set nomad/jobs/shop"), ("rollout undo", "nomad-lite rollback"), ("volume ls", "volume status"), ("var ls", "var list"),
     ("job exec web sh", 'mean "exec"'), ("dispatch x", "job dispatch"), ("sbatch run.sh", "slurm sbatch run.sh"), ("gzip ::: a b", "-each"),
     ("submit -j4 --joblog log --bar gzip", "-max-parallel"), ("submit -here -a list gzip", "-each-line"),
-    ("submit -j 2 gzip ::: a", "-each 'PATTERN'"), ("submit -o out.txt gzip", "-stdout"), ("job wait fit-1", "submit -attach"), ("log 3", "logs 3"),
+    ("submit -j 2 gzip ::: a", "-each 'PATTERN'"), ("submit -o out.txt gzip", "-stdout"), ("wait fit-1", "job wait"), ("log 3", "logs 3"),
+    ("submit --halt soon,fail=1 gzip", "-max-failures"), ("submit --colsep , gzip", "-each-row"), ("submit -J fit gzip", "-name"),
 ])
 def test_another_tool_s_command_names_ours(shop, typed, advice):
     assert advice in shop.refused(*typed.split())

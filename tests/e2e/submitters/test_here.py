@@ -1,4 +1,6 @@
 """`job submit -here` for one person, without access control."""
+import csv
+import io
 import os
 import random
 import shutil
@@ -82,6 +84,40 @@ def test_the_output_equals_that_of_gnu_parallel(agent, tmp_path, seed):
     reader = shell(agent, ours, f"nomad-lite job logs -raw {draw.choice(['', '-f'])} {job} > all")
     assert (reader.communicate(timeout=DEADLINE)[0], reader.returncode) == ("", 0)
     assert (ours / "all").read_bytes() == printed[0] and results_in(ours) == results_in(theirs)
+
+
+@pytest.mark.parametrize("form", ["line", "words"])
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_table_and_a_failure_limit_equal_those_of_gnu_parallel(agent, tmp_path, seed, form):
+    """GNU parallel reads a clean table, and we read it as a spreadsheet has saved it. The preview must do the same too."""
+    draw = random.Random(f"{seed}/{form}/table")
+    values = [name for name in ODD_NAMES if "\n" not in name] + ["007", "1,50", "1e3", "a;b", "x|y", "{size}", "d/e.csv", "TRUE"]
+    rows = [["n", "sample", "size"]] + [[str(number), draw.choice(values), draw.choice(values)] for number in range(8)]
+    saved = io.StringIO()
+    end = draw.choice(["\n", "\r\n", "\r"])
+    writer = csv.writer(saved, delimiter=draw.choice(",;\t"), lineterminator=end, quoting=draw.choice([csv.QUOTE_MINIMAL, csv.QUOTE_ALL]))
+    writer.writerows(one for row in rows for one in [row, *[["", "", ""]] * draw.randrange(2)])
+    step = """printf '<%s>' "$@" >> ran; echo >> ran; ! grep -qxF -e "$1" failing\n"""
+    files = {"step": step, "failing": "\n".join(draw.sample("01234", 3))}
+    ours, theirs, preview = (tmp_path / name for name in ("ours", "theirs", "preview"))
+    for directory in (ours, theirs, preview):
+        write(directory, files | {"clean": "".join("\t".join(row) + "\n" for row in rows)})
+    (ours / "table.csv").write_bytes(saved.getvalue().encode(draw.choice(["utf-8", "utf-8-sig", "utf-16"])))
+    words = ["sh", "step", "{n}", *draw.sample(["{sample}", "{size}", "{2}", "{3/.}", "x{sample}-{size}"], 3)]
+    command = ["--", *(words if form == "words" else [" ".join(words)])]
+    limit = draw.randint(1, 3)
+
+    def their_lines(*flags):
+        (theirs / "ran").unlink(missing_ok=True)
+        subprocess.run(["parallel", "--will-cite", "--jobs", "1", "--colsep", r"\t", "--header", ":", *flags, *words, "::::", "clean"], cwd=theirs, check=False)
+        return (theirs / "ran").read_text()
+    first = here(agent, "-each-row", "table.csv", "-max-parallel", "1", "-max-failures", str(limit), *command, cwd=ours, code=1)
+    assert (ours / "ran").read_text() == their_lines("--halt", f"soon,fail={limit}")
+    write(ours, {"failing": ""})
+    assert submit(agent, *advised(first.stderr, "-resume")).returncode == 0
+    assert set((ours / "ran").read_text().splitlines()) == set(their_lines().splitlines())
+    subprocess.run(["sh"], input=here(agent, "-dry-run", "-each-row", "table.csv", *command, cwd=ours).stdout, text=True, cwd=preview, check=False)
+    assert (preview / "ran").read_text() == their_lines()
 
 
 def test_repeated_lines_run_repeatedly_and_are_resumed_one_by_one(agent, tmp_path):

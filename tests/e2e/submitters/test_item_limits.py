@@ -91,21 +91,63 @@ def test_items_stay_inside_a_parent_cgroup_that_has_a_limit(tmp_path):
         assert f"/{name}.slice/" in (tmp_path / "out").read_text() and ".items" not in (tmp_path / "out").read_text()
 
 
-def test_the_weight_of_the_items_follows_their_number(agent, cgroups, tmp_path):
-    def weight():
-        for file, normal in ((f"cpu/{cgroups}.slice.items/cpu.shares", 1024), (f"{cgroups}.slice.items/cpu.weight", 100)):
-            if (path := Path("/sys/fs/cgroup", file)).exists():
-                return int(path.read_text()) / normal
-        return None
-    first, second = (here(agent, "-cpus", "0.5", "sleep 1000", cwd=tmp_path).stdout.strip() for _ in range(2))
-    half_core = 0.125 / max(1, 0.45 * CORES)
-    until("the weight of two items", lambda: weight() == pytest.approx(2 * half_core, abs=0.02))
-    agent.kill()
-    agent.start()
-    until("the stop", lambda: agent.cli("job", "stop", first, check=False).returncode == 0)
-    until("the weight of one item", lambda: weight() == pytest.approx(half_core, abs=0.01))
-    agent.cli("job", "stop", second)
-    wait_running(agent, second, 0)
+def weight_of_items(cgroups):
+    """Returns it in the kernel's own unit, and the default in that unit."""
+    for file, normal in ((f"cpu/{cgroups}.slice.items/cpu.shares", 1024), (f"{cgroups}.slice.items/cpu.weight", 100)):
+        if (path := Path("/sys/fs/cgroup", file)).exists():
+            return int(path.read_text()), normal
+    return None
+
+
+def test_the_weight_of_the_items_follows_their_number(tmp_path):
+    with own_cgroups() as name, Cluster() as cluster:
+        own = cluster.ready(client=f'cgroup_parent = "{name}.slice"\n')
+        first, second = (here(own, "-cpus", "0.5", "sleep 1000", cwd=tmp_path).stdout.strip() for _ in range(2))
+        until("the weight of two items", lambda: weight_of_items(name) in ((256, 1024), (24, 100)))
+        own.kill()
+        own.start()
+        until("the stop", lambda: own.cli("job", "stop", first, check=False).returncode == 0)
+        until("the weight of one item", lambda: weight_of_items(name) in ((128, 1024), (12, 100)))
+        own.cli("job", "stop", second)
+        wait_running(own, second, 0)
+
+
+def test_the_weight_of_an_item_follows_a_service_that_starts_later(tmp_path):
+    """A service cannot reserve more than two cores of a smaller machine. The unit test of ItemWeightScale has 32."""
+    reserved = 950 * os.cpu_count()
+    part = min(1, 2000 / reserved)
+    with own_cgroups() as name, Cluster() as cluster:
+        own = cluster.ready(client=f'cgroup_parent = "{name}.slice"\ncpu_total_compute = {1000 * os.cpu_count()}\n')
+        job = here(own, "-memory", "32M", "sleep 1000", cwd=tmp_path).stdout.strip()
+        until("the full weight", lambda: weight_of_items(name) in ((256, 1024), (25, 100)))
+        own.cli("job", "run", "-", input=SERVICE % reserved)
+        until("the lower weight", lambda: (found := weight_of_items(name)) and abs(found[0] - part * found[1] / 4) <= 1)
+        own.cli("job", "stop", "web")
+        until("the full weight again", lambda: weight_of_items(name) in ((256, 1024), (25, 100)))
+        own.cli("job", "stop", job)
+        wait_running(own, job, 0)
+
+
+def test_the_parent_cgroup_s_cores_and_processes_limit_items_that_share_cores(tmp_path):
+    core, root = max(os.sched_getaffinity(0)), Path("/sys/fs/cgroup")
+    is_v2 = (root / "cgroup.controllers").exists()
+    with own_cgroups() as name, Cluster() as cluster:
+        if is_v2:
+            (root / "cgroup.subtree_control").write_text("+cpuset +pids")
+        for file, value in (("cpuset.cpus", core), ("pids.max", 20)):
+            parent = root / ("" if is_v2 else file.split(".")[0]) / f"{name}.slice"
+            parent.mkdir(exist_ok=True)
+            (parent / file).write_text(str(value))
+        own = cluster.ready(client=f'cgroup_parent = "{name}.slice"\n')
+        line = "grep Cpus_allowed_list /proc/self/status > {}; cat /proc/self/cgroup >> {}; until test -e go; do sleep 0.1; done"
+        job = here(own, "-cpus", "0.5", "-each-line", "-", line, input="a\nb\n", cwd=tmp_path).stdout.strip()
+        wait_running(own, job, 2)
+        (tmp_path / "go").touch()
+        own.cli("job", "wait", job)
+        for text in ((tmp_path / item).read_text() for item in "ab"):
+            assert text.split()[1] == str(core) and f"/{name}.slice.items/" in text
+        forks = submit(own, "-here", "-wait", "--", "sh", "-c", "for n in $(seq 30); do sleep 2 & done; wait")
+        assert forks.returncode != 0 and "fork" in forks.stderr
 
 
 @pytest.mark.parametrize("driver", ["raw_exec", "docker"])
@@ -138,8 +180,8 @@ def test_an_item_keeps_about_a_quarter_of_a_contested_core(driver):
         item_ticks, service_ticks = ticks(item) - item_before, ticks(service) - service_before
         for stopped in (job, "busy"):
             own.cli("job", "stop", stopped)
-        # Containers of other tests share the weight of Docker's cgroup, which raises the item's part.
-        assert 0.1 < item_ticks / (item_ticks + service_ticks) < 0.5, (item_ticks, service_ticks)
+        # A fifth is expected, and no weighting would give a half. Containers of other tests share the weight of Docker's cgroup, which raises the item's part.
+        assert 0.12 < item_ticks / (item_ticks + service_ticks) < (0.4 if driver == "docker" else 0.3), (item_ticks, service_ticks)
 
 
 def test_default_items_leave_room_and_keep_their_limit(agent, tmp_path):

@@ -118,7 +118,7 @@ def test_raw_output_is_complete_or_fails(lab):
     assert "The output of 1 is missing: it is still running" in raw(lab, job, code=1).stderr
     lab.sh("one", "touch go")
     wait_for(lab, job, code=1)
-    assert "1 item did not succeed" in raw(lab, job).stderr
+    assert "1 item did not succeed" in raw(lab, job, code=1).stderr
     lab.sh("one", f"nomad-lite job submit -wait -resume {job}")
     lab.cli("system", "gc")
     lab.run("systemctl", "restart")
