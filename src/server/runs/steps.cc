@@ -2,6 +2,7 @@
 
 #include "model/allocation/task_event_words.h"
 #include "model/runs/steps.h"
+#include "model/runs/submission.h"
 #include "sched/place/items_per_core.h"
 #include "sched/reconcile/failure_limit.h"
 #include "sched/reconcile/item_reruns.h"
@@ -376,7 +377,7 @@ void Steps::note_alloc(Run& run, const Uuid& id, const state::Snapshot& snapshot
     const bool is_limited =
         alloc->group().max_parallel > 0 || run.job->task_groups[*number].max_parallel > 0;
     const bool is_forced = alloc->details().desired_transition.force_reschedule.value_or(false) &&
-                           alloc->job().job_modify_index != run.job->job_modify_index;
+                           model::submission_of(*run.job).is_submitted;
     const bool makes_room = (is_limited && copy.outcome != Outcome::Live) ||
                             (is_forced && copy.outcome == Outcome::Retry);
     // Once the step has finished, the scheduler stops an allocation that would otherwise restart.
