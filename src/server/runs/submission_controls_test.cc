@@ -421,7 +421,9 @@ TEST(ArrayRepairs, WaitForTheFeatureLevel) {
 
 TEST_F(SubmissionControls, AnArrayHaltsAtItsFailureLimitUntilItIsResumed) {
     failing = {"a0", "a1"};
-    submit(submitted_array(5, 2));
+    model::Job job = submitted_array(5, 2);
+    job.task_groups[0].max_parallel = 1;
+    submit(job);
     EXPECT_EQ(take_starts(), (Starts{"a0", "a1"}));
     EXPECT_EQ(outcomes("a"), "failed: failed failed stopped stopped stopped");
     failing = {"a4"};
