@@ -27,6 +27,7 @@ nl_benchmark(packing_bench LIBRARIES nl_sched)
 nl_benchmark(rebalance_bench LIBRARIES nl_sched)
 nl_benchmark(sched_bench LIBRARIES nl_sched)
 nl_benchmark(trace_bench LIBRARIES nl_server)
+nl_benchmark(usage_store_bench LIBRARIES nl_drivers)
 
 # As a real node allocates.
 if(NOT NL_SANITIZE)

@@ -16,7 +16,6 @@ struct MemberSocketOptions {
     /// Handles a request as one of any client.
     ApiPump::Answer serve;
     /// Makes the links with which members sign in to the web interface. Null without an HTTP port.
-    /// Null without an HTTP port.
     std::shared_ptr<MemberBrowsers> browsers;
 };
 

@@ -13,6 +13,7 @@ from installed import REAL_PATHS, ManagedMachine
 
 needs_machines = pytest.mark.skipif(bool(netns.why_not()), reason=str(netns.why_not()))
 SOCKET = "/var/lib/nomad-lite/cluster/user.sock"
+CA = "/var/lib/nomad-lite/cluster/ca.pem"
 UIDS = {"one": 4711, "two": 4712, "other": 4713}
 # Any user can open these two devices, unless a cgroup forbids it.
 GPUS = """plugin "devices" {
@@ -72,6 +73,19 @@ class TeamMachine(ManagedMachine):
         line = f"curl -s -w '\n%{{http_code}}' --unix-socket {SOCKET} -X {method} --data-binary @- 'http://localhost{path}'"
         text, _, status = self.sh(user, line, given=json.dumps(body or {})).stdout.rpartition("\n")
         return int(status), text
+
+    def browse(self, token, method, path, body=None):
+        """Sends a request to the HTTP port as a browser on any machine could, and returns the status and the body."""
+        line = f"curl -s -w '\\n%{{http_code}}' --cacert {CA} -H 'X-Nomad-Token: {token}' -X {method} --data-binary @- 'https://127.0.0.1:4646{path}'"
+        text, _, status = self.sh("other", line, given=json.dumps(body or {})).stdout.rpartition("\n")
+        return int(status), text
+
+    def link_code(self, user):
+        return re.search(r"/ui/#sign-in=(\w+)$", self.sh(user, "nomad-lite ui -authenticate").stdout, re.M)[1]
+
+    def sign_in(self, user):
+        """Returns the token of a member's new browser session."""
+        return json.loads(self.browse("", "PUT", "/v1/submitter/session", {"Code": self.link_code(user)})[1])["Token"]
 
     def allocations(self, user, job):
         return self.get(f"/v1/job/{job}/allocations?namespace=user.{user}") or []
