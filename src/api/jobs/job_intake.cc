@@ -89,7 +89,8 @@ std::string refused_by_namespace(const model::Job& job, const model::Namespace& 
     for (const auto& group : job.task_groups) {
         for (const auto& task : group.tasks) {
             // Outside a team, that driver runs a command as the agent's user.
-            const bool is_raw = model::is_submitter_task(task) && !model::is_member_namespace(ns.name);
+            const bool is_raw =
+                model::is_submitter_task(task) && !model::is_member_namespace(ns.name);
             const std::string driver = is_raw ? "raw_exec" : task.driver;
             if (!enables(able.enabled_task_drivers, able.disabled_task_drivers, driver)) {
                 drivers.push_back(driver);

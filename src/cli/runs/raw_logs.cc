@@ -112,7 +112,7 @@ private:
 
     void print_errors(const model::JobItem& item, const std::string& task) {
         if (file_of("stderr").empty() && !has_relayed_) {
-            // A node retains no empty logs, so a missing one is no error.
+            // A node retains no empty logs, so a missing one is expected.
             LogCursor cursor({item.alloc_id.str(), task, "stderr"});
             static_cast<void>(cursor.copy(context_.env(), api_, false, context_.env().err));
         } else if (!file_of("stderr").empty() && file_of("stderr") != file_of("stdout")) {

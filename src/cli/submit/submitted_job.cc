@@ -269,7 +269,7 @@ private:
         return items.status == "stopped" ? kSubmitExitStopped : 1;
     }
 
-    /// Whoever redirects only standard output to a file expects the items' output there.
+    /// A user who redirects only standard output to a file expects the items' output there.
     void mention_plain_output() {
         struct stat out{};
         struct stat err{};

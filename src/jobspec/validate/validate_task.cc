@@ -113,7 +113,8 @@ void check_log(const model::LogConfig& log, const TaskGroup& group, Mistakes& ou
         out.add("minimum file size is 1MB; got {}", log.max_file_size_mb);
     }
     const std::int64_t use = log.max_files * log.max_file_size_mb;
-    if (group.ephemeral_disk && group.ephemeral_disk->size_mb <= use && !model::reserves_no_disk(group)) {
+    if (group.ephemeral_disk && group.ephemeral_disk->size_mb <= use &&
+        !model::reserves_no_disk(group)) {
         out.add(
             "log storage ({} MB) must be less than requested disk capacity ({} MB)",
             use,

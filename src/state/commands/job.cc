@@ -264,7 +264,9 @@ Index amend_version(Applying& a, const Job& known, JobRegister&& command) {
     for (const AllocView alloc : allocs_of(a, known)) {
         if (alloc.job().create_index == known.create_index &&
             alloc.job().version == known.version && !alloc.client_terminal() &&
-            has_same_item_limits(alloc.group(), stored->task_groups.at(alloc.row().origin->share->group))) {
+            has_same_item_limits(
+                alloc.group(), stored->task_groups.at(alloc.row().origin->share->group)
+            )) {
             live.push_back(alloc.row());
         }
     }
@@ -366,9 +368,11 @@ Result<void> apply(Applying& a, JobRegister&& command) {
         job_modify_index = known->job_modify_index;
     } else if (known != nullptr && command.changes_time_limit) {
         job_modify_index = change_time_limit(a, *known, std::move(command));
-    } else if (resumes && known != nullptr && only_changes_limits(a.tables(), *known, *command.job)) {
+    } else if (resumes && known != nullptr &&
+               only_changes_limits(a.tables(), *known, *command.job)) {
         job_modify_index = amend_version(a, *known, std::move(command));
-        follow_new_limits(a, *known, *find_job(a, known->namespace_, known->id), allocs_of(a, *known));
+        const auto amended = find_job(a, known->namespace_, known->id);
+        follow_new_limits(a, *known, *amended, allocs_of(a, *known));
     } else if (known != nullptr && amends(a, *known, *command.job)) {
         job_modify_index = amend_version(a, *known, std::move(command));
     } else {

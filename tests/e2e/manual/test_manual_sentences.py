@@ -110,7 +110,7 @@ ELSEWHERE = {
     "job pause -end": "docs/guides/queue.md",
     "job stop -item": "docs/guides/queue.md",
     "job logs -item": "tests/e2e/submitters/test_array_commands.py",
-    "job logs -failed": "tests/e2e/batch_queue/test_job_submit.py",
+    "job logs -failed": "tests/e2e/jobs/test_items.py",
     "job logs -raw": "tests/e2e/submitters/test_item_output.py",
     "job submit -after": "tests/e2e/submitters/test_item_output.py",
     "install -slurm": "tests/e2e/submitters/test_slurm.py",

@@ -127,6 +127,17 @@ def test_output_files_may_be_in_the_home_directory_and_explain_a_failure(lab):
         assert "size 2 is wrong" not in as_root and "x y" in as_root
 
 
+def test_a_job_behind_its_user_s_array_is_told_how_to_pass_it(lab):
+    name = lab.detach("one", f"-memory 20M -each-line - '{UNTIL_GO} # {{}}'", before=f"seq {os.cpu_count() + 2} |")
+    lab.wait_running("one", name)
+    with subprocess.Popen(lab.login("one", "nomad-lite job submit -here -wait -memory 20M true 2> said")) as waiting:
+        try:
+            until("the hint", lambda: f"job pause {name}" in (lab.home / "said").read_text() if (lab.home / "said").exists() else None)
+        finally:
+            lab.sh("one", "touch go")
+    assert waiting.returncode == 0
+
+
 def test_a_dry_run_creates_nothing(lab):
     before = jobs_of(lab)
     assert job(lab, "submit -here -dry-run -each 'a.*' -stdout 'out/{.}' -stderr 'out/{.}' -- wc -l").stdout == "wc -l a.csv > out/a 2>&1\n"
