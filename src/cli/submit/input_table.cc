@@ -311,6 +311,14 @@ Result<InputTable> read_input_table(std::string bytes, std::string name) {
     std::move(split.rows.begin() + 1, split.rows.end(), std::back_inserter(out.rows));
     NL_TRY_VOID(fit_rows_to_header(out));
     NL_TRY_VOID(check_table_header(out));
+    const std::string label = lower_case(strings::trim(out.rows.back().values.front(), " :"));
+    if (label == "total" || label == "totals" || label == "sum" || label == "grand total") {
+        out.warnings.push_back(fmt::format(
+            "Line {} of {} looks like a row of totals, but runs like any other row.",
+            out.rows.back().line,
+            out.name
+        ));
+    }
     return out;
 }
 

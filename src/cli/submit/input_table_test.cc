@@ -74,6 +74,14 @@ TEST(InputTable, WhatCouldBeMisreadNamesItsLine) {
     }
 }
 
+TEST(InputTable, DoubtfulRowsRunWithAWarning) {
+    for (const char* text : {"a,b\nx,1\nTotal,1\n", "a,b\nx ,1\n", "10,20\n30,40\n"}) {
+        const Result<InputTable> table = read_input_table(text, "t.csv");
+        ASSERT_TRUE(table.has_value()) << text;
+        EXPECT_EQ(table->warnings.size(), 1U) << text;
+    }
+}
+
 TEST(InputTable, TheCommandRevealsATitleThatFits) {
     EXPECT_TRUE(table_as_read("Results,2026\nname,size\nx,1\n", "{name}").contains("but line 2 has")
     );
