@@ -293,6 +293,7 @@ grep -q 'driver *= "exec"' <<< $file
     "docs/guides/job-lives.md": {},
     "docs/guides/monitoring.md": {"after": "promtool check config prometheus.yml"},
     "docs/guides/web-interface.md": {},
+    "docs/guides/usage.md": {"before": INSTALLED + WEB},
     "docs/guides/nodes.md": {"meanwhile": [("nomad-lite job run board", AS_THE_TASK)]},
     "docs/reference/drivers.md": {
         "before": CHECKOUT + INSTALLED,

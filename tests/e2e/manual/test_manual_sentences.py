@@ -106,6 +106,7 @@ TYPED = [
 ]
 # The page whose blocks have the same command, or the test that has what it needs.
 ELSEWHERE = {
+    "ui -authenticate": "tests/e2e/submitters/test_member_sign_in.py",
     "agent -config": "tests/e2e/manual_pages.py",
     "job pause -end": "docs/guides/queue.md",
     "job stop -item": "docs/guides/queue.md",

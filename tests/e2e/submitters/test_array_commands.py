@@ -146,4 +146,4 @@ def test_a_dry_run_creates_nothing(lab):
 
 
 def test_a_member_is_told_that_a_browser_cannot_use_the_socket(lab):
-    assert "A browser cannot open" in lab.sh("one", "nomad-lite ui", code=1).stderr
+    assert "ui -authenticate" in lab.sh("one", "nomad-lite ui", code=1).stderr
