@@ -1,4 +1,5 @@
 // Routes to inspect and control workflow runs. Nomad does not have them.
+#include "api/handling/access.h"
 #include "api/handling/body.h"
 #include "api/handling/json_text.h"
 #include "api/handling/listing.h"
@@ -212,6 +213,16 @@ Result<std::vector<std::uint32_t>> steps_to_rerun(
     return body.only ? chosen : graph.with_downstream(chosen);
 }
 
+/// Returns true if the job's time limit is longer than members may now ask for.
+bool exceeds_team_run_time(const model::Job& job, const Context& context) {
+    const Duration longest = context.state.cluster_meta().team_max_run_time;
+    return longest.ns > 0 &&
+           std::ranges::any_of(job.task_groups, [&](const model::TaskGroup& group) {
+               const Duration limit = group.max_run_duration.value_or(Duration{});
+               return limit.ns <= 0 || limit > longest;
+           });
+}
+
 Outcome run_again(const Request& request, const PathValues& path, const Context& context) {
     const auto found = run_to_change(request, path, context);
     if (!found) {
@@ -229,6 +240,18 @@ Outcome run_again(const Request& request, const PathValues& path, const Context&
             400,
             fmt::format(
                 "job \"{}\" was stopped or changed since this run: register it to run it again",
+                path[0]
+            )
+        );
+    }
+    // A rerun registers nothing, so it would escape a limit that was set after the submission.
+    if (caller_of(context).member && exceeds_team_run_time(*newest, context)) {
+        return text_response(
+            400,
+            fmt::format(
+                "job \"{0}\" may run longer than the team's limit: run it again with `nomad-lite "
+                "job "
+                "submit -resume {0}`",
                 path[0]
             )
         );

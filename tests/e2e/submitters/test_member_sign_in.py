@@ -48,6 +48,8 @@ def test_a_browser_cancels_and_reruns_but_does_not_purge(lab):
     lab.sh("one", "touch go")
     until("the rerun to be accepted", lambda: send("PUT", "/run/again")[0] == 200)
     until("the item to succeed", lambda: json.loads(send("GET", "/items")[1])["Succeeded"] == 1)
+    lab.cli("operator", "api", "-X", "PUT", "/v1/submitter/limits", given=json.dumps({"MaxRunTime": 3600 * 10**9}))
+    assert "longer than the team's limit" in send("PUT", "/run/again", {"All": True})[1]
     assert [send("DELETE", "", more=f"&purge={purge}")[0] for purge in ("true", "false")] == [403, 200]
 
 
