@@ -106,6 +106,10 @@ test("a member's link signs in once, and their pages offer only to cancel and re
   const line = 'test {} = quick || test -e again || exec sleep 1000';
   const job = await until('the cluster to accept submissions', () => agent.submit(['quick', 'slow'], line));
   const { page, check } = await visit(`${agent.url}/ui/settings/tokens`);
+  // The agent would reject the made-up token.
+  await page.route('**/v1/**', (route) =>
+    route.continue({ headers: { ...route.request().headers(), 'x-nomad-token': '' } }),
+  );
   const codes: unknown[] = [];
   await page.route('**/v1/submitter/session', (route) => {
     codes.push(route.request().postDataJSON());

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "model/allocation/event_cause.h"
+#include "model/runs/submission.h"
 #include "sched/place/placer_pass.h"
 #include "sched/place/submitter_items.h"
 #include "sched/turn.h"
@@ -66,7 +67,7 @@ void Placer::count_refusals(Pass& pass, model::AllocMetric& m) {
         const model::Node& node = candidates_.node(position);
         const bool is_large_enough = node.node_resources && node.node_resources->memory &&
                                      node.node_resources->memory->memory_mb >= pass.ask.memory_mb;
-        return pass.millicores > 0 && is_large_enough && runs_as_submitter(pass.group) &&
+        return pass.millicores > 0 && is_large_enough && model::runs_as_submitter(pass.group) &&
                gives_item_cores(snapshot_, node) &&
                !make_use(position, {}).has_cores_for(pass.group);
     };
