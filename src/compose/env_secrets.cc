@@ -26,8 +26,8 @@ std::string as_item_name(std::string name) {
     return name.empty() || name.front() <= '9' ? "_" + name : name;
 }
 
-/// Returns the variables from which a value was built, also by way of others. `environment` has
-/// those that only the service's env files define.
+/// Returns the variables from which a value was built, directly or indirectly. `environment` has
+/// the variables that only the service's env files define.
 std::map<std::string, std::string> sources_of_value(
     const Draft& draft, const EnvPairs& environment, const EnvPairs::value_type& assignment
 ) {
@@ -88,7 +88,7 @@ Result<std::string> add_env_item(
     return item;
 }
 
-/// Passes on the items that `var set` has added.
+/// A template that exports the items that `var set` has added since the import.
 constexpr const char* kAddedItemsTemplate =
     R"({{ if ._imported }}{{ $imported := ._imported.Value }}{{ range $name, $value := . -}}
 {{ if not (sprig_contains (printf " %s=" $name) $imported) }}{{ $name }}={{ $value | toJSON }}

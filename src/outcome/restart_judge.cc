@@ -169,7 +169,7 @@ bool awaits_proof_of_restart(
 }
 
 Outcome judge_replacement(
-    const Allocation& latest, bool is_successor, bool is_scheduling, Duration patience
+    const Allocation& latest, bool is_successor, bool is_scheduling, Duration time_left
 ) {
     if (is_successor && latest.status == Allocation::Status::Running) {
         return succeeded();
@@ -178,7 +178,7 @@ Outcome judge_replacement(
     const auto failure = is_successor ? first_failure(latest) : std::nullopt;
     const std::string why = failure ? failure->text() : "";
     const bool has_crashed = has_failed_after_start(latest);
-    if (failure && (has_crashed || patience <= Duration{} || (has_ended && !is_scheduling))) {
+    if (failure && (has_crashed || time_left <= Duration{} || (has_ended && !is_scheduling))) {
         return failed(fmt::format("its replacement \"{}\" has failed: {}", latest.short_id(), why));
     }
     if (failure) {

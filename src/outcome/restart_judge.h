@@ -67,9 +67,9 @@ bool awaits_proof_of_restart(
 
 /// Judges `latest`, which is the allocation that `job restart -reschedule` has stopped or the last
 /// of its replacements. `is_successor` tells which, and `is_scheduling` whether the job has an
-/// unfinished evaluation. `patience` is the time that is left for a start that has failed.
+/// unfinished evaluation. `time_left` is how long a failed start may still be retried.
 Outcome judge_replacement(
-    const Allocation& latest, bool is_successor, bool is_scheduling, Duration patience
+    const Allocation& latest, bool is_successor, bool is_scheduling, Duration time_left
 );
 
 /// Compares the job's allocations from before and after a restart. Returns a sentence if an

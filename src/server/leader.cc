@@ -190,7 +190,7 @@ struct Leader::Duties {
             queue.applied(effects, now, wall);
             for (const state::NodeChange& change : effects.nodes) {
                 node_changed(change, now);
-                // A constraint may name a unique attribute, which is no part of the node's class.
+                // A constraint may name a unique attribute, which the node's class leaves out.
                 if (effects.command == state::CommandType::NodeRegister) {
                     coverage.node_changed(change.id, now);
                 }

@@ -23,7 +23,7 @@ std::string variable(const std::string& name) {
     ));
 }
 
-TEST(CertificateWatch, OneThatMayNotBeReadKeepsNoOtherAway) {
+TEST(CertificateWatch, AnUnreadableCertificateDoesNotBlockTheOthers) {
     const std::string readable = variable("www.example.org");
     std::promise<void> asked;
     const auto answer = [&](const api::Request& request) -> std::pair<int, std::string> {

@@ -15,7 +15,7 @@ namespace nl::server {
 namespace {
 
 constexpr std::int64_t kHelperMemoryMegabytes = 300;
-/// pg_basebackup only passes bytes on.
+/// pg_basebackup only copies a stream, so it needs little memory.
 constexpr std::int64_t kStreamHelperMegabytes = 32;
 
 enum class HelperPurpose : unsigned char { None, Stream, Check, LoadDump, Login };
@@ -145,7 +145,7 @@ void add_helper_mounts(const ConfigurationFiles& files, bool is_engine, ValueMap
 }
 
 /// Returns an idle task with the image, user and environment of `source`, in which the backup task
-/// has commands run. It gets none of the volumes, secrets and privileges of `source`. It must
+/// executes commands. It gets none of the volumes, secrets and privileges of `source`. It must
 /// not get an identity token either, with which it could request the keys.
 Value helper_task(
     const model::Task& source,

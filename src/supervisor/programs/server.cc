@@ -193,7 +193,7 @@ bool Server::interrupt_tasks(std::int64_t now) {
             task->is_interrupted = true;
             task->kill_at_ns = now + task->kill_timeout_ns;
             timed_.insert(serial);
-            // This SIGTERM stands in for the machine's, which every process gets exactly once.
+            // This SIGTERM replaces the machine's, which every process gets exactly once.
             const int reached = task->kill_signal != SIGTERM ? 0
                                 : task->cgroups.empty()      ? signal_session(task->pid, SIGTERM)
                                                              : signal_cgroups({task->cgroups.front()}, SIGTERM);
