@@ -43,7 +43,10 @@ export function paintOrder(series: Series[]): Series[] {
   const areas: Series[] = [];
   for (const one of series.filter(({ style }) => style === 'area')) {
     const below = areas[0]?.values ?? [];
-    areas.unshift({ ...one, values: one.values.map((value, at) => (value === null ? null : value + (below[at] ?? 0))) });
+    areas.unshift({
+      ...one,
+      values: one.values.map((value, at) => (value === null ? null : value + (below[at] ?? 0))),
+    });
   }
   return [...areas, ...series.filter(({ style }) => style !== 'area')];
 }

@@ -53,7 +53,8 @@ function createChart(box: HTMLElement, plot: Plot, zone: Zone, onStep: (step: nu
   const painted = paintOrder(plot.series);
   const isLong = stepsOf(plot) * plot.step > 2 * DAY_MS;
   // "22 Dec" or "02:30".
-  const tick = (at: number) => (isLong ? dayAndTime(at, zone).replace(/^\w+ |,.*/g, '') : exact(at, zone).slice(11, 16));
+  const tick = (at: number) =>
+    isLong ? dayAndTime(at, zone).replace(/^\w+ |,.*/g, '') : exact(at, zone).slice(11, 16);
   const axis: uPlot.Axis = {
     stroke: color('--dim'),
     font: `11px ${style.fontFamily}`,

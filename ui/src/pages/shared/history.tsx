@@ -76,7 +76,9 @@ export function UsageHistory({ path, query, plotsOf }: HistoryProps) {
               <StatusIcon tone={mark.tone} /> {mark.text} <span class="dim">{dayAndTime(mark.at, zone)}</span>
             </li>
           ))}
-          {marks.length > MARKS_SHOWN && <li class="dim">{marks.length - MARKS_SHOWN} earlier marks are not listed.</li>}
+          {marks.length > MARKS_SHOWN && (
+            <li class="dim">{marks.length - MARKS_SHOWN} earlier marks are not listed.</li>
+          )}
         </ul>
       )}
     </Section>
