@@ -198,7 +198,11 @@ Result<void> ClientHostImpl::start() {
                  history_.observe(event);
                  effects.note(event);
              },
-         .on_effects = [effects](client::Effects all) { effects.carry_out(std::move(all)); }}
+         .on_effects =
+             [this, effects](client::Effects all) {
+                 history_.observe(all);
+                 effects.carry_out(std::move(all));
+             }}
     );
     started_ = true;
     loop_.post([this] {

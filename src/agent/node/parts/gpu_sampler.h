@@ -1,12 +1,12 @@
 #pragma once
-// Measures the node's NVIDIA GPUs on a thread of its own, because their driver can block for
-// minutes.
+// Measures the node's NVIDIA GPUs on a thread for which nothing waits, because their driver can
+// block for minutes.
 
 #include "drivers/fingerprint/gpu_load.h"
-#include "io/loop.h"
 
-#include <atomic>
 #include <functional>
+#include <memory>
+#include <mutex>
 #include <string>
 #include <vector>
 
@@ -16,19 +16,27 @@ class GpuSampler {
 public:
     using Done = std::function<void(std::vector<protocol::CardStatus>)>;
 
-    /// Measures the cards, and calls `done` on the sampler's thread. Does nothing while an earlier
-    /// call is in progress. Unless `stays_open`, it then releases the driver, so that an
-    /// administrator can reset or upgrade idle cards. Call it from one thread.
+    /// Measures the cards, and calls `done` on another thread. Does nothing while an earlier call
+    /// is in progress. Unless `stays_open`, it then releases the driver, so that an administrator
+    /// can reset or upgrade idle cards.
     void sample(std::vector<std::string> cards, bool stays_open, Done done);
-    /// Waits for a call in progress. sample() must not be called afterwards.
+    /// Abandons a call in progress. No `done` is called once this has returned.
     void stop();
 
 private:
-    bool has_started_{false};
-    std::atomic<bool> is_busy_{false};
-    /// Accessed only on the loop.
-    drivers::GpuReader reader_;
-    io::EventLoop loop_{{.name = "gpus"}};
+    /// An abandoned thread keeps this alive.
+    struct Shared {
+        std::mutex mutex;
+        bool is_busy{false};
+        bool is_stopped{false};
+        /// Only the thread that has set `is_busy` accesses it.
+        drivers::GpuReader reader;
+    };
+    static void measure(
+        Shared& shared, const std::vector<std::string>& cards, bool stays_open, const Done& done
+    );
+
+    std::shared_ptr<Shared> shared_{std::make_shared<Shared>()};
 };
 
 }  // namespace nl::agent

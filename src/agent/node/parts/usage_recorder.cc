@@ -160,7 +160,15 @@ void UsageRecorder::observe(const client::Event& event) {
         return;
     }
     if (const auto* driver = std::get_if<client::DriverEvent>(&event)) {
-        observe_task(*driver);
+        if (const auto* started = std::get_if<client::Started>(&driver->what)) {
+            begin_task(driver->id, started->handle.driver);
+        } else if (const auto* recovered = std::get_if<client::Recovered>(&driver->what)) {
+            begin_task(driver->id, recovered->handle.driver);
+        } else if (const auto* exited = std::get_if<client::Exited>(&driver->what)) {
+            end_task(driver->id, exited->result);
+        } else if (std::holds_alternative<client::StartFailed>(driver->what)) {
+            forget_unmetered(driver->id);
+        }
     } else if (const auto* changed = std::get_if<client::FactsChanged>(&event)) {
         loop_.must_post([this, cards = nvidia_card_ids(changed->facts)] {
             if (std::exchange(cards_, cards) != cards) {
@@ -170,43 +178,74 @@ void UsageRecorder::observe(const client::Event& event) {
     }
 }
 
+void UsageRecorder::observe(const client::Effects& effects) {
+    if (!is_enabled()) {
+        return;
+    }
+    for (const client::DriverCall& call : effects.drivers) {
+        if (std::holds_alternative<client::CallStart>(call.what)) {
+            phases_.try_emplace(call.id, Phase::Starting);
+        } else if (std::holds_alternative<client::CallRecover>(call.what)) {
+            phases_.try_emplace(call.id, Phase::Recovering);
+        } else if (std::holds_alternative<client::CallDestroy>(call.what)) {
+            forget_unmetered(call.id);
+            client::ExitResult unknown;
+            unknown.error = "the task reported no exit";
+            end_task(call.id, unknown);
+        }
+    }
+}
+
+void UsageRecorder::forget_unmetered(const client::TaskId& id) {
+    const auto found = phases_.find(id);
+    if (found != phases_.end() && found->second != Phase::Metered) {
+        phases_.erase(found);
+    }
+}
+
 // While the loop's queue is full, new tasks are not recorded.
-void UsageRecorder::observe_task(const client::DriverEvent& event) {
-    const auto* started = std::get_if<client::Started>(&event.what);
-    const auto* recovered = std::get_if<client::Recovered>(&event.what);
-    const auto* exited = std::get_if<client::Exited>(&event.what);
-    if (started == nullptr && recovered == nullptr && exited == nullptr) {
+void UsageRecorder::begin_task(const client::TaskId& id, const std::string& driver) {
+    const auto found = phases_.find(id);
+    if (found == phases_.end() || found->second == Phase::Metered) {
         return;
     }
-    const Instant now = io::now();
-    if (exited != nullptr && announced_.erase(event.id) > 0) {
-        loop_.must_post([this, id = event.id, result = exited->result, now] {
-            watched_.erase(id);
-            meter_->finish(id, result, now);
-        });
-        return;
-    }
-    const auto task = metered_task(node_->node(), event.id);
-    if (!task || announced_.contains(event.id)) {
-        return;
-    }
-    if (exited != nullptr) {
-        static_cast<void>(
-            loop_.post([this, id = event.id, one = *task, result = exited->result, now] {
-                has_seen_task_ = true;
-                meter_->finish_unwatched(id, one, result, now);
-            })
-        );
-        return;
-    }
-    const bool is_recovered = started == nullptr;
-    const std::string& name = is_recovered ? recovered->handle.driver : started->handle.driver;
-    if (loop_.post([this, id = event.id, one = *task, driver = name, is_recovered, now] {
+    const auto task = metered_task(node_->node(), id);
+    const bool is_recovered = found->second == Phase::Recovering;
+    if (task && loop_.post([this, id, one = *task, driver, is_recovered, now = io::now()] {
             meter_->add(id, one, is_recovered, now);
             watch(id, driver, now);
         })) {
-        announced_.insert(event.id);
+        found->second = Phase::Metered;
     }
+}
+
+void UsageRecorder::end_task(const client::TaskId& id, const client::ExitResult& exit) {
+    const auto entry = phases_.extract(id);
+    if (entry.empty()) {
+        return;
+    }
+    const Phase phase = entry.mapped();
+    const Instant now = io::now();
+    if (phase == Phase::Metered) {
+        loop_.must_post([this, id, exit, now] {
+            watched_.erase(id);
+            meter_->finish(id, exit, now);
+        });
+        return;
+    }
+    const auto task = metered_task(node_->node(), id);
+    if (!task) {
+        return;
+    }
+    static_cast<void>(loop_.post([this, id, one = *task, exit, phase, now] {
+        has_seen_task_ = true;
+        if (phase == Phase::Recovering) {
+            meter_->finish_unwatched(id, one, exit, now);
+            return;
+        }
+        meter_->add(id, one, false, now);
+        meter_->finish(id, exit, now);
+    }));
 }
 
 void UsageRecorder::watch(const client::TaskId& id, std::string driver, Instant since) {

@@ -10,6 +10,7 @@
 #include "agent/node/parts/node_drivers.h"
 #include "agent/node/parts/node_loop.h"
 #include "agent/node/parts/node_setup.h"
+#include "client/effects.h"
 #include "drivers/usage/usage_meter.h"
 #include "drivers/usage/usage_store.h"
 #include "io/loop.h"
@@ -17,7 +18,6 @@
 #include <atomic>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -34,12 +34,19 @@ public:
 
     /// Call it on the node's loop, before the state machine handles the event.
     void observe(const client::Event& event);
+    /// Call it on the node's loop, before the effects are executed.
+    void observe(const client::Effects& effects);
 
     /// Answers protocol::kUsageCall. It blocks, and is thread-safe. Errors: FailedPrecondition if
     /// the history is turned off, InvalidArgument, Unavailable and Timeout.
     Result<Bytes> query(BytesView encoded);
 
 private:
+    /// A short task's exit can overtake the answer to its start, and a task that a driver has lost
+    /// reports no exit. A task's life therefore lasts from the node's call to start or recover it
+    /// until its exit or the call to destroy it.
+    enum class Phase : unsigned char { Starting, Recovering, Metered };
+
     struct Watched {
         std::string driver{};
         Instant since{};
@@ -50,7 +57,9 @@ private:
     bool is_enabled() const {
         return !setup_->options.config.disable_usage_history.value_or(false);
     }
-    void observe_task(const client::DriverEvent& event);
+    void begin_task(const client::TaskId& id, const std::string& driver);
+    void forget_unmetered(const client::TaskId& id);
+    void end_task(const client::TaskId& id, const client::ExitResult& exit);
 
     // The following methods run on the `history` loop.
 
@@ -69,8 +78,8 @@ private:
     NodeLoop* node_;
     const NodeDrivers* drivers_;
     std::atomic<bool> is_stopping_{false};
-    /// The running tasks that the meter has been told of. Accessed only on the node's loop.
-    std::set<client::TaskId> announced_;
+    /// Accessed only on the node's loop.
+    std::map<client::TaskId, Phase> phases_;
 
     // Accessed only on the `history` loop. The meter is null if the history is turned off.
     std::unique_ptr<drivers::UsageStore> store_;
