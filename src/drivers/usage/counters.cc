@@ -100,8 +100,11 @@ std::optional<client::TaskCounters> read_cgroup_memory(const CounterDirectories&
         return std::nullopt;
     }
     client::TaskCounters out;
-    out.memory_bytes =
-        *anonymous + keyed_counter(statistics, is_v2 ? "shmem" : "total_shmem").value_or(0);
+    // A task needs its program and its mapped files in memory. Mapped shared memory is in both of
+    // these counters, so they cannot be added.
+    const auto shared = keyed_counter(statistics, is_v2 ? "shmem" : "total_shmem");
+    const auto mapped = keyed_counter(statistics, is_v2 ? "file_mapped" : "total_mapped_file");
+    out.memory_bytes = *anonymous + std::max(shared.value_or(0), mapped.value_or(0));
     // Linux has memory.peak since 5.19.
     out.high_water_bytes =
         single_counter(prefix + (is_v2 ? "peak" : "max_usage_in_bytes")).value_or(0);

@@ -3,6 +3,10 @@
 #include "drivers/usage/counters.h"
 
 #include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <fstream>
 
 namespace nl::drivers {
 namespace {
@@ -140,6 +144,18 @@ TEST_F(UsageMeterTest, ACardIsIdleOnlyWhileOneJobHoldsItWithoutLoad) {
     meter.add(item(2), task({"a"}, "other"), false, at(3802));
     EXPECT_EQ(load_card(0, 3810, 3820), seconds(10));
     EXPECT_EQ(load_card(model::kUnmeasured, 3830, 3900), Duration{});
+}
+
+TEST(UsageCounters, MemoryIncludesMappedFilesButNotTheRestOfTheCache) {
+    const std::string directory =
+        ::testing::TempDir() + "usage-counters-" + std::to_string(::getpid());
+    std::filesystem::create_directories(directory);
+    std::ofstream(directory + "/memory.stat") << "anon 100\nfile 900\nshmem 10\nfile_mapped 50\n";
+    std::ofstream(directory + "/memory.current") << "1000\n";
+    const auto counters = read_cgroup_memory({.is_v2 = true, .memory = directory});
+    std::filesystem::remove_all(directory);
+    EXPECT_EQ(counters.value_or(client::TaskCounters{}).memory_bytes, 150);
+    EXPECT_EQ(counters.value_or(client::TaskCounters{}).reclaimable_bytes, 850);
 }
 
 TEST(UsageCounters, AContainersCgroupMustNameTheContainer) {

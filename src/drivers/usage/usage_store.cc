@@ -77,15 +77,22 @@ bool UsageStore::with_store(bool creates, const std::function<Result<void>()>& w
     if (result) {
         return true;
     }
-    const std::string problem = "cannot store its history";
-    if (std::exchange(problem_, problem) != problem) {
-        io::log_warn("usage", "the history of usage has failed: {}", result.error().message);
-    }
     // After a failed write, RocksDB accepts no other until it is opened again.
     store_.reset();
-    if (result.error().code == ErrorCode::Corruption) {
-        io::log_warn("usage", "discarding the damaged history in {}", options_.directory);
+    const bool is_damaged = result.error().code == ErrorCode::Corruption;
+    if (is_damaged) {
         discard();
+    }
+    // A lasting failure, such as that of a read-only disk, is logged once.
+    const std::string problem = "cannot store its history";
+    if (std::exchange(problem_, problem) != problem) {
+        io::log_warn(
+            "usage",
+            "{} history in {}: {}",
+            is_damaged ? "discarding the damaged" : "cannot use the",
+            options_.directory,
+            result.error().message
+        );
     }
     return false;
 }
