@@ -249,9 +249,8 @@ Outcome run_again(const Request& request, const PathValues& path, const Context&
         return text_response(
             400,
             fmt::format(
-                "job \"{0}\" may run longer than the team's limit: run it again with `nomad-lite "
-                "job "
-                "submit -resume {0}`",
+                "job \"{0}\" may run longer than the team's limit: run it again with "
+                "`nomad-lite job submit -resume {0}`",
                 path[0]
             )
         );
@@ -278,8 +277,11 @@ Outcome run_again(const Request& request, const PathValues& path, const Context&
             );
         }
         response.steps.push_back(name);
-        // If a step failed partially, keep its successful allocations.
-        const bool keeps = !is_chosen && step != nullptr && step->state == model::StepState::Failed;
+        // If a step failed partially, or an array was cancelled, keep its successful allocations.
+        const bool is_array = newest->type == "batch" && newest->task_groups.size() == 1;
+        const bool keeps = !is_chosen && step != nullptr &&
+                           (step->state == model::StepState::Failed ||
+                            (is_array && step->state == model::StepState::Stopped));
         command.again.push_back({.step = name, .whole = !keeps});
     }
     const std::string json = wire::to_json(response);

@@ -38,16 +38,26 @@ def test_a_link_works_once_and_starts_no_browser(lab):
 
 def test_a_browser_cancels_and_reruns_but_does_not_purge(lab):
     token = lab.sign_in("one")
-    job = lab.detach("one", "-each-line - 'test -e go || exec sleep 1000; : {}'", before="echo a |")
-    lab.wait_running("one", job)
+    job = lab.detach("one", "-each-line - 'echo {} >> starts; test {} = quick || test -e go || exec sleep 1000'", before="printf 'quick\\nslow\\n' |")
 
     def send(method, below, body=None, more=""):
         return lab.browse(token, method, f"/v1/job/{job}{below}?namespace=user.one{more}", body)
-    assert send("PUT", "/items/cancel", {"Indexes": [0]})[0] == 200
+
+    def starts():
+        return sorted(lab.sh("one", "cat starts", code=None).stdout.split())
+
+    def succeeded():
+        return json.loads(send("GET", "/items")[1])["Succeeded"]
+    until("one item to succeed and one to run", lambda: succeeded() == 1 and "slow" in starts())
+    assert send("PUT", "/items/cancel", {"Indexes": [1]})[0] == 200
+    until("the rerun to be accepted", lambda: send("PUT", "/run/again")[0] == 200)
+    until("the item to run again", lambda: starts().count("slow") == 2)
+    assert send("PUT", "/run/cancel")[0] == 200
     until("the item to end", lambda: not lab.processes_of("one"))
     lab.sh("one", "touch go")
     until("the rerun to be accepted", lambda: send("PUT", "/run/again")[0] == 200)
-    until("the item to succeed", lambda: json.loads(send("GET", "/items")[1])["Succeeded"] == 1)
+    until("the item to succeed", lambda: succeeded() == 2)
+    assert starts() == ["quick", "slow", "slow", "slow"]
     lab.cli("operator", "api", "-X", "PUT", "/v1/submitter/limits", given=json.dumps({"MaxRunTime": 3600 * 10**9}))
     assert "longer than the team's limit" in send("PUT", "/run/again", {"All": True})[1]
     assert [send("DELETE", "", more=f"&purge={purge}")[0] for purge in ("true", "false")] == [403, 200]
