@@ -40,7 +40,7 @@ std::string peak_memory_text(Doc task) {
     return fmt::format("{:.0f} MiB", std::ceil(task["PeakMemoryBytes"].number() / (1 << 20)));
 }
 
-/// Says how much the row is based on, such as "3.5 h, 120 runs".
+/// Says how much the row is based on, such as "3.5 h, 120 succeeded".
 std::string usage_evidence_text(Doc task) {
     const double ran = task["RunSeconds"].number();
     std::string out = fmt::format("{:.0f} s", ran);
@@ -52,8 +52,7 @@ std::string usage_evidence_text(Doc task) {
         out = fmt::format("{:.0f} min", ran / minutes(1).seconds());
     }
     const std::int64_t runs = task["Completions"].integer();
-    return task["IsBatch"].flag() ? fmt::format("{}, {} run{}", out, runs, runs == 1 ? "" : "s")
-                                  : out;
+    return task["IsBatch"].flag() && runs > 0 ? fmt::format("{}, {} succeeded", out, runs) : out;
 }
 
 std::string usage_task_name(Doc task) {
@@ -151,7 +150,12 @@ Result<int> run_job_usage(Context& context) {
     }
     Value::List tasks = Doc(report)["Tasks"].list();
     if (tasks.empty()) {
-        context.line("No usage was recorded in the last 14 days");
+        const std::string& ns = api->settings().namespace_;
+        const bool is_one_namespace = typed.empty() && ns != "*";
+        context.line(
+            "No usage was recorded in the last 14 days{}",
+            is_one_namespace ? " in this namespace. To see all of them, add -namespace '*'." : ""
+        );
         return 0;
     }
     if (!typed.empty()) {

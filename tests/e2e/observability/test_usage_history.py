@@ -18,8 +18,15 @@ BURN = "dd if=/dev/zero of=/dev/null bs=200M count=40 2> /dev/null"
 REPORT = "cat /proc/$$/stat"
 ROOMY = {"CPU": 100, "MemoryMB": 1024}
 LOADED_CARDS = CARDS + """
-int nvmlDeviceGetUtilizationRates(Device d, unsigned* load) { load[0] = 80; load[1] = 5; return d == 0; }
+#include <unistd.h>
+int nvmlDeviceGetUtilizationRates(Device d, unsigned* load) {
+  if (unlink(HANG) == 0) { while (access(RELEASE, F_OK) != 0) { usleep(50000); } }
+  load[0] = 80;
+  load[1] = 5;
+  return d == 0;
+}
 """
+needs_exec = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("runc"), reason="needs root and runc")
 
 
 def shell(script):
@@ -46,10 +53,9 @@ def node_chart(agent):
     return agent.api().get(f"/v1/usage/node/{agent.api().get('/v1/nodes')[0]['ID']}")
 
 
-@pytest.mark.parametrize("driver", ["raw_exec", "exec", "docker"])
+@pytest.mark.parametrize("driver", [
+    "raw_exec", pytest.param("exec", marks=needs_exec), pytest.param("docker", marks=pytest.mark.skipif(bool(usable("docker")), reason=usable("docker")))])
 def test_a_known_workload_appears_within_a_tenth(driver):
-    if driver != "raw_exec" and usable("docker"):
-        pytest.skip(usable("docker"))
     with contextlib.ExitStack() as stack:
         settings, config = "", shell(f"{BURN}; {REPORT}; exec sleep 1000")
         if driver == "docker":
@@ -80,7 +86,7 @@ def test_an_array_is_one_series_that_outlives_its_job(tmp_path):
         agent.start()
         wait_ready(agent)
         assert re.search(rf"^Memory +512 MiB .* {task['SuggestedMemoryMB']} MiB$", agent.cli("job", "usage", name).stdout, re.M)
-        assert re.search(rf"^{name} .* 2 runs ", agent.cli("job", "usage").stdout, re.M)
+        assert re.search(rf"^{name} .* 2 succeeded ", agent.cli("job", "usage").stdout, re.M)
 
 
 def test_a_restart_loses_no_cpu_time_and_a_damaged_history_stops_nothing(tmp_path):
@@ -107,7 +113,7 @@ def test_a_restart_loses_no_cpu_time_and_a_damaged_history_stops_nothing(tmp_pat
         assert "discarding the damaged history" in agent.log()
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+@needs_exec
 def test_a_memory_kill_is_marked_and_raises_the_suggestion():
     with Cluster() as cluster:
         agent = start_agent(cluster)
@@ -130,7 +136,8 @@ def test_a_node_without_history_is_named():
 
 @pytest.mark.skipif(not shutil.which("cc"), reason="no C compiler for the library that plays the cards")
 def test_a_simulated_cards_holder_and_load_are_visible(tmp_path, monkeypatch):
-    subprocess.run(["cc", "-shared", "-fPIC", "-x", "c", "-o", tmp_path / "libnvidia-ml.so.1", "-"], input=LOADED_CARDS, text=True, check=True)
+    names = [f'-DHANG="{tmp_path}/hang"', f'-DRELEASE="{tmp_path}/release"']
+    subprocess.run(["cc", "-shared", "-fPIC", *names, "-x", "c", "-o", tmp_path / "libnvidia-ml.so.1", "-"], input=LOADED_CARDS, text=True, check=True)
     monkeypatch.setenv("LD_LIBRARY_PATH", str(tmp_path))
     with Cluster() as cluster:
         agent = start_agent(cluster)
@@ -141,3 +148,13 @@ def test_a_simulated_cards_holder_and_load_are_visible(tmp_path, monkeypatch):
         assert re.search(r"GPU-\d{8} +node1 +train +in (1h59m|2h)\S* +80% +0/8192", screen), screen
         assert re.search(r"GPU-\d{8} +node1 +free +- +80%", screen), screen
         assert len(until("the cards' series", lambda: node_chart(agent)["Cards"])) == 2
+
+        # A new agent measures its cards at once. A driver that hangs must not keep it from stopping.
+        agent.terminate()
+        (tmp_path / "hang").touch()
+        try:
+            agent.start()
+            until("the driver to hang", lambda: not (tmp_path / "hang").exists())
+            assert agent.terminate() == 0
+        finally:
+            (tmp_path / "release").touch()
