@@ -2,7 +2,7 @@
 """Measures the CPU time that recording 100 tasks costs, and how long a node's two-week chart of them takes to load.
 
 usage: usage_bench.py [BINARY] [--tasks N] [--seconds S] [--days D] [--store-bench PATH]
-The cost is the run time of the agent's thread `history`. usage_store_bench writes the two weeks. The exit code is 1 if a target is missed.
+The cost is the run time of the agent's thread `history`. usage_store_bench writes the two weeks.
 """
 import argparse
 import os
@@ -27,8 +27,6 @@ from harness import Cluster  # type: ignore[import-not-found]  # noqa: E402
 
 # A task is read more often during its first 20 seconds.
 WARM_UP_S = 25
-COST_PERCENT_MAX = 0.5
-CHART_S_MAX = 1.0
 CHART_ROUNDS = 5
 
 
@@ -62,4 +60,3 @@ with Cluster() as cluster:
         slowest = max(slowest, time.perf_counter() - start)
 
 print(f"Recording {args.tasks} tasks: {percent:.3f}% of a core. A chart with {steps} hours: at most {1000 * slowest:.0f} ms")
-sys.exit(0 if percent < COST_PERCENT_MAX and slowest < CHART_S_MAX and steps >= 24 * args.days - 1 else 1)

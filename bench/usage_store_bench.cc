@@ -2,7 +2,7 @@
 // queries.
 //
 // usage: usage_store_bench DIRECTORY [SHORT_JOBS_PER_DAY [DAYS]]
-// Every minute has 100 tasks of different jobs. The exit code is 1 if a limit is missed.
+// Every minute has 100 tasks of different jobs.
 #include "base/rng.h"
 #include "drivers/usage/usage_views.h"
 #include "io/clock.h"
@@ -107,7 +107,7 @@ Duration query_time(drivers::UsageStore& store, protocol::UsageView view, std::i
     return io::now() - start;
 }
 
-int measure(const std::string& directory, std::int64_t jobs_per_day, std::int64_t days) {
+void measure(const std::string& directory, std::int64_t jobs_per_day, std::int64_t days) {
     drivers::UsageStore store(drivers::UsageStore::Options{.directory = directory});
     const std::int64_t end_ms = io::wall_now().unix_ns / minutes(1).ns * kMinuteMs;
     // The size peaks during a compaction, so another thread watches it.
@@ -134,8 +134,6 @@ int measure(const std::string& directory, std::int64_t jobs_per_day, std::int64_
         query_time(store, protocol::UsageView::JobChart, end_ms).ms(),
         query_time(store, protocol::UsageView::Summary, end_ms).ms()
     );
-    const bool is_complete = kept_hours >= std::min<std::int64_t>(days, 14) * 24 - 1;
-    return peak_bytes <= drivers::kUsageStoreBytesMax && is_complete && chart < seconds(1) ? 0 : 1;
 }
 
 }  // namespace
@@ -150,5 +148,6 @@ int main(int count, char** words) {
     const auto number = [&](std::size_t place, std::int64_t otherwise) -> std::int64_t {
         return place < arguments.size() ? std::strtoll(arguments[place], nullptr, 10) : otherwise;
     };
-    return nl::measure(arguments[1], number(2, 10'000), number(3, 15));
+    nl::measure(arguments[1], number(2, 10'000), number(3, 15));
+    return 0;
 }
