@@ -330,11 +330,7 @@ export async function visit(
   token = '',
 ): Promise<Visit> {
   browser ??= chromium.launch({ executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium', args: BROWSER });
-  const context = await (await browser).newContext({
-    viewport: { width: 1280, height: 800 },
-    locale: 'en-US',
-    ...options,
-  });
+  const context = await (await browser).newContext({ viewport: { width: 1280, height: 800 }, ...options });
   if (token) {
     await context.addInitScript((secret) => localStorage.setItem('nomadTokenSecret', secret), token);
   }

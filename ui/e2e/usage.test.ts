@@ -1,4 +1,6 @@
 // Tests the charts of nodes and jobs, the list of GPUs, and the pages as a team's member sees them.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ACLRights } from '../src/data/types';
 import type { Card, UsageChart, UsageReport } from '../src/logic/usage';
@@ -51,6 +53,9 @@ afterAll(async () => {
 
 test("a node's charts name its jobs, and each period has its own URL", async () => {
   const { page, check } = await visit(`${agent.url}/ui/clients/${node}`);
+  // Chromium reports this invalid language in the C locale.
+  await page.addInitScript(() => Object.defineProperty(Navigator.prototype, 'language', { value: 'en-US@posix' }));
+  await page.reload();
   const memory = page.getByRole('figure', { name: 'Memory chart' });
   await memory.locator('canvas').waitFor();
   for (const name of ['train', 'Reserved', 'Whole machine']) await memory.getByText(name, { exact: true }).waitFor();
@@ -100,6 +105,14 @@ test('the overview, the queue and the node list each card with its holder, and m
   await check();
 });
 
+/** Returns a pattern of "METHOD PATH" for each route that the agent lets a member's browser reach. */
+function memberRoutes(): RegExp[] {
+  const source = readFileSync(join(import.meta.dirname, '../../src/api/handling/member_browser.cc'), 'utf8');
+  return [...source.matchAll(/\{"([A-Z]+)", "(.+)"\},/g)].map(
+    ([, method, path = '']) => new RegExp(`^${method} ${path.replace(/\{.*?\}/g, '[^/]+')}$`),
+  );
+}
+
 // A team needs root and an installed machine, so tests/e2e/submitters tests the agent's side. Here, the session and its
 // permissions are made up, and the jobs are real.
 test("a member's link signs in once, and their pages offer only to cancel and rerun", async () => {
@@ -107,9 +120,14 @@ test("a member's link signs in once, and their pages offer only to cancel and re
   const job = await until('the cluster to accept submissions', () => agent.submit(['quick', 'slow'], line));
   const { page, check } = await visit(`${agent.url}/ui/settings/tokens`);
   // The agent would reject the made-up token.
-  await page.route('**/v1/**', (route) =>
-    route.continue({ headers: { ...route.request().headers(), 'x-nomad-token': '' } }),
-  );
+  const allowed = memberRoutes();
+  await page.route('**/v1/**', (route) => {
+    const request = route.request();
+    const asked = `${request.method()} ${new URL(request.url()).pathname}`;
+    const headers = request.headers();
+    if (headers['x-nomad-token'] && !allowed.some((one) => one.test(asked))) return route.fulfill({ status: 403 });
+    return route.continue({ headers: { ...headers, 'x-nomad-token': '' } });
+  });
   const codes: unknown[] = [];
   await page.route('**/v1/submitter/session', (route) => {
     codes.push(route.request().postDataJSON());

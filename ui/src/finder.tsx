@@ -52,7 +52,7 @@ const VERBS: Record<string, Verb> = {
   edit: { icon: 'edit', text: 'Edit', target: to.edit },
   versions: { icon: 'jobs', text: 'Versions of', target: (id, namespace) => to.job(id, namespace, 'versions') },
   restart: { icon: 'restart', text: 'Restart', needs: ['alloc-lifecycle'] },
-  stop: { icon: 'stop', text: 'Stop', needs: ['submit-job'] },
+  stop: { icon: 'stop', text: 'Stop', needs: ['submit-job', 'deregister-job'] },
   start: { icon: 'play', text: 'Start', needs: ['submit-job'] },
   scale: { icon: 'plus', text: 'Scale', needs: ['scale-job', 'submit-job'] },
   promote: { icon: 'up', text: 'Promote', needs: ['submit-job'] },

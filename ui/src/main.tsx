@@ -8,7 +8,7 @@ import './parts/bar';
 import './parts/search';
 import './parts/table';
 import { reloadWhenReachable } from './code';
-import { exchangeOneTimeToken, signInAsMember } from './data/client';
+import { exchangeOneTimeToken, isMember, signInAsMember } from './data/client';
 import { startLive } from './data/live';
 import { usePermissions } from './data/permissions';
 import { Finder } from './finder';
@@ -67,6 +67,17 @@ effect(() => {
 function Guarded({ place: its, Page: Body }: Shown) {
   const { permissions, unknown, missingCapability } = usePermissions();
   const entry = entryOf(its);
+  if (isMember.value && ['run', 'templates', 'exec'].includes(its.page)) {
+    return (
+      <Page title="Not available to members">
+        <Empty title="The browser cannot run new commands">
+          <p>
+            Submit a command in your shell with <code>nomad-lite job submit -here</code>.
+          </p>
+        </Empty>
+      </Page>
+    );
+  }
   // A token may be able to submit jobs without reading any.
   const writes = ['run', 'templates'].includes(its.page) && !param('edit') && !param('copy');
   if (!entry?.needs || unknown || writes) {

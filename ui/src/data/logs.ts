@@ -4,7 +4,7 @@ import { time } from '../logic/format';
 import { HistoryLoader, type LoadedRange } from '../logic/logs/earlier';
 import { type Frame, FrameReader, fromBase64, LineReader, type LogLine, restOfLine } from '../logic/logs/log_lines';
 import { LogStore } from '../logic/logs/log_store';
-import { ApiError, api, open } from './client';
+import { ApiError, api, isMember, open } from './client';
 import type { AllocFileInfo } from './types';
 import { untilVisible, whileVisible } from './visibility';
 
@@ -249,8 +249,10 @@ export class LogFeed {
 
   async #readBefore(stream: Stream): Promise<LogLine[]> {
     const before = await filesBefore(stream).catch((error: ApiError) => {
-      if (error.status !== 404) throw error;
-      return 'gone' as const;
+      if (![403, 404].includes(error.status)) throw error;
+      // A reader who may not list files needs no listing within the first file.
+      const inFirstFile = { file: 0, inFile: stream.begin, all: stream.begin };
+      return error.status === 403 && stream.begin < FILE ? inFirstFile : ('gone' as const);
     });
     if (before === 'gone') {
       return this.#readRetained(stream);
@@ -271,7 +273,7 @@ export class LogFeed {
     return new LineReader(stream.number, stream.begin).feed(bytes.subarray(skipped));
   }
 
-  /** Reads a retained log in one request, because it has no file listing and no longer grows. */
+  /** Reads a log without a file listing, such as a retained one, in one request. */
   async #readRetained(stream: Stream): Promise<LogLine[]> {
     const bytes = new Uint8Array(await (await readFullLog(stream)).arrayBuffer());
     const lines = new LineReader(stream.number, 0).feed(bytes);
@@ -297,6 +299,7 @@ async function logFiles({
   task,
   type,
 }: LogSource): Promise<{ number: number; size: number; written: number }[]> {
+  if (isMember.value) throw new ApiError(403, 'members cannot list files');
   const { body } = await api<AllocFileInfo[]>(`/v1/client/fs/ls/${alloc}`, { query: { path: 'alloc/logs' } });
   return body
     .filter((one) => one.Name.startsWith(`${task}.${type}.`))

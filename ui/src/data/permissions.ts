@@ -18,6 +18,10 @@ export function capabilityCheck(permissions: TokenPermissions | undefined): Capa
     if (!permissions || !permissions.ACLEnabled || permissions.Management) {
       return '';
     }
+    // A team's member has a namespace, but can neither manage it nor use volumes.
+    if (permissions.OwnNamespace && ['namespaces', 'volumes'].includes(capability)) {
+      return capability;
+    }
     if (capability === 'variables') {
       return Object.values(permissions.Namespaces ?? {}).some((one) => one.Variables?.length) ? '' : capability;
     }

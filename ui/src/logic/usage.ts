@@ -192,9 +192,9 @@ export function suggestionText(task: TaskUsage, resource: 'cpu' | 'memory'): str
   return task.ReservedMillicores > 0 ? cpuText(task, 'Suggested') : `${task.SuggestedCPU} MHz`;
 }
 
-/** Says how much data a suggestion is based on, such as "3 h, 120 runs". */
+/** Says how much data a suggestion is based on, such as "3 h, 120 succeeded". */
 export const evidenceText = (task: TaskUsage): string =>
-  duration(task.RunSeconds * 1000) + (task.IsBatch ? `, ${plural(task.Completions, 'run')}` : '');
+  duration(task.RunSeconds * 1000) + (task.IsBatch && task.Completions > 0 ? `, ${task.Completions} succeeded` : '');
 
 /** Returns when the card's last visible holder reaches its time limit, in milliseconds, or 0 if one has none. */
 export function cardDeadline(card: Card): number {

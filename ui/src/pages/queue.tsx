@@ -1,7 +1,8 @@
 // The waiting jobs in order, the running batch jobs, and each namespace's waiting and running work over time.
+import { isMember } from '../data/client';
 import { useRead } from '../data/read';
 import { Age } from '../frame';
-import { href, namespace } from '../location';
+import { namespace } from '../location';
 import { megabytes, megahertz, time } from '../logic/format';
 import { chartTimes, type QueuedJob, type RunningJob, requestText, series, type Tenant } from '../logic/queue';
 import { Page, Problem, Section } from '../parts/page';
@@ -10,12 +11,14 @@ import { Chart } from '../parts/spark';
 import { type Column, Table } from '../parts/table';
 import { to } from '../router';
 import Gpus from './shared/gpus';
+import { JobLink } from './shared/job_link';
 
 const READ_MS = 3000;
 const JOBS_MAX = 100;
 
 const count = (value: number): string => value.toLocaleString('en');
-const linkOf = (one: QueuedJob | RunningJob): string => to.job(one.JobID, one.Namespace);
+// A member cannot open the jobs of others.
+const linkOf = (one: QueuedJob | RunningJob): string => (isMember.value ? '' : to.job(one.JobID, one.Namespace));
 const keyOf = (one: QueuedJob | RunningJob): string => `${one.JobID}@${one.Namespace}`;
 const percent = (part: number): string => `${Math.round(100 * part)}%`;
 const resources = (one: RunningJob): string => `${megahertz(one.CPU)}, ${megabytes(one.MemoryMB)}`;
@@ -27,7 +30,7 @@ function waitsFor(one: QueuedJob): string {
 }
 
 const SHARED_COLUMNS: Column<QueuedJob | RunningJob>[] = [
-  { id: 'job', title: 'Job', cell: (one) => <a href={href(linkOf(one))}>{one.JobID}</a> },
+  { id: 'job', title: 'Job', cell: (one) => <JobLink id={one.JobID} namespace={one.Namespace} /> },
   { id: 'namespace', title: 'Namespace', width: '100px', cell: (one) => one.Namespace },
   { id: 'user', title: 'User', width: '90px', cell: (one) => one.SubmitterName },
 ];
@@ -36,7 +39,7 @@ const WAITING_COLUMNS: Column<QueuedJob>[] = [
   ...SHARED_COLUMNS,
   { id: 'position', title: 'Position', width: '80px', sort: (one) => one.Position, cell: (one) => count(one.Position) },
   { id: 'waits', title: 'Waiting for', cell: (one) => <span title={waitsFor(one)}>{waitsFor(one)}</span> },
-  { id: 'request', title: 'Request', width: '210px', cell: (one) => `${count(one.Allocations)} × ${requestText(one)}` },
+  { id: 'request', title: 'Request', width: '250px', cell: (one) => `${count(one.Allocations)} × ${requestText(one)}` },
   {
     id: 'start',
     title: 'Expected start',

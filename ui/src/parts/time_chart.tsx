@@ -1,5 +1,6 @@
 // A chart of stacked areas and lines over time, with a legend that also gives its values. Load it with `lazyPart`.
 import { useEffect, useRef, useState } from 'preact/hooks';
+import './valid_language';
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
 import { dayAndTime, exact } from '../logic/format';

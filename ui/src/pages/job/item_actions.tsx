@@ -36,7 +36,7 @@ export function CancelItem({ job, item }: { job: Job; item: Item }) {
   return (
     <Action
       kind="quiet"
-      icon="stop"
+      icon="close"
       label={`Cancel ${nameOf(item)}`}
       denied={missingToCancelOrRerun(job.Namespace)}
       onClick={(event) => {

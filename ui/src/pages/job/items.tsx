@@ -63,7 +63,7 @@ const cancelColumn = (job: Job): Column<Item> => ({
   cell: (one) => <CancelItem job={job} item={one} />,
 });
 
-const columnsOf = (job: Job): Column<Item>[] => [
+const columnsOf = (job: Job, isUnfinished: boolean): Column<Item>[] => [
   { id: 'item', title: 'Input', width: '42%', sort: (one) => one.Index, cell: (one) => <Input job={job} item={one} /> },
   {
     id: 'outcome',
@@ -96,7 +96,7 @@ const columnsOf = (job: Job): Column<Item>[] => [
     sort: (one) => one.PeakMemoryBytes,
     cell: (one) => (one.PeakMemoryBytes > 0 ? bytes(one.PeakMemoryBytes) : ''),
   },
-  ...(opensOnItems(job) ? [cancelColumn(job)] : []),
+  ...(isUnfinished && opensOnItems(job) ? [cancelColumn(job)] : []),
 ];
 
 /** Limits the list to a kind or a reason, or shows all items again. */
@@ -194,7 +194,8 @@ export default function JobItems({ job, row, allocations }: JobTabProps) {
     { every: row?.job.Status === 'dead' ? READ_ENDED_MS : READ_MS },
   );
   const { list, failures, kinds } = useMemo(() => arrange(data?.Items ?? []), [data]);
-  const columns = useMemo(() => columnsOf(job), [job]);
+  const isUnfinished = !!data && data.Waiting + data.Running > 0;
+  const columns = useMemo(() => columnsOf(job, isUnfinished), [job, isUnfinished]);
   const [only, search] = [param('only'), param('search')];
   // biome-ignore lint/correctness/useExhaustiveDependencies: filterRows reads the search from the URL
   const rows = useMemo(() => {

@@ -13,13 +13,18 @@ const nameOf = (one: TaskUsage): string => (one.TaskGroup === one.Task ? one.Tas
 
 const COLUMNS: Column<TaskUsage>[] = [
   { id: 'task', title: 'Task', cell: nameOf },
-  { id: 'data', title: 'Data', cell: evidenceText },
+  { id: 'data', title: 'Data', width: '170px', cell: evidenceText },
   { id: 'cpu', title: 'CPU reserved', cell: (one) => cpuText(one, 'Reserved') },
   { id: 'cpu-used', title: 'Busiest hour', cell: (one) => cpuText(one, 'Busiest') },
   { id: 'cpu-suggested', title: 'Suggested CPU', cell: (one) => <b>{suggestionText(one, 'cpu')}</b> },
-  { id: 'memory', title: 'Memory reserved', cell: (one) => megabytes(one.ReservedMemoryMB) },
+  { id: 'memory', title: 'Memory reserved', width: '130px', cell: (one) => megabytes(one.ReservedMemoryMB) },
   { id: 'memory-used', title: 'Peak memory', cell: (one) => bytes(one.PeakMemoryBytes) },
-  { id: 'memory-suggested', title: 'Suggested memory', cell: (one) => <b>{suggestionText(one, 'memory')}</b> },
+  {
+    id: 'memory-suggested',
+    title: 'Suggested memory',
+    width: '140px',
+    cell: (one) => <b>{suggestionText(one, 'memory')}</b>,
+  },
 ];
 
 export default function JobUsage({ job }: JobTabProps) {

@@ -1,14 +1,12 @@
 // Lists the GPUs with their holders, the ends of their time limits, and their load.
 import { Fragment } from 'preact';
-import { usePermissions } from '../../data/permissions';
 import { useRead } from '../../data/read';
-import { href } from '../../location';
 import { bytes, duration, plural, time } from '../../logic/format';
 import { type Card, cardDeadline, cardName } from '../../logic/usage';
 import { Section } from '../../parts/page';
-import { jobName, StatusText, Time } from '../../parts/small';
+import { StatusText, Time } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
-import { to } from '../../router';
+import { JobLink } from './job_link';
 import { NodeLink } from './node_link';
 
 const READ_MS = 10_000;
@@ -17,7 +15,6 @@ const ROWS_FIRST = 16;
 const isHeld = (card: Card): boolean => !!card.Holders?.length || card.OtherHolders > 0;
 
 function Holders({ card }: { card: Card }) {
-  const { missingCapability } = usePermissions();
   if (!isHeld(card)) {
     return <span class="dim">{card.IsAvailable ? 'free' : 'unavailable'}</span>;
   }
@@ -27,11 +24,7 @@ function Holders({ card }: { card: Card }) {
       {holders.map(({ JobID, Namespace, SubmitterName }, at) => (
         <Fragment key={`${JobID}@${Namespace}`}>
           {at > 0 && ', '}
-          {missingCapability('read-job', Namespace) ? (
-            jobName(JobID)
-          ) : (
-            <a href={href(to.job(JobID, Namespace))}>{jobName(JobID)}</a>
-          )}
+          <JobLink id={JobID} namespace={Namespace} />
           {SubmitterName && <span class="dim"> ({SubmitterName})</span>}
         </Fragment>
       ))}
