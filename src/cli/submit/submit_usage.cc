@@ -1,0 +1,203 @@
+#include "cli/submit/submit_usage.h"
+
+#include "base/strings.h"
+#include "expr/capture_adapter.h"
+
+#include <algorithm>
+#include <filesystem>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::size_t kSubmissionNameLengthMax = 64;
+
+/// The ID is a part of paths and of host names.
+bool is_submission_name(const std::string& name) {
+    return name.size() <= kSubmissionNameLengthMax &&
+           expr::contains_match(name, "^[A-Za-z0-9][A-Za-z0-9_.-]*$");
+}
+
+/// Returns what is wrong with the arguments of a new job, or "".
+std::string submitted_command_problem(const Context& context) {
+    const std::vector<std::string>& command = context.arguments();
+    if (command.empty() || strings::trim(command.front()).empty()) {
+        return "This command takes a command to run, such as: job submit -wait \"echo hello\"";
+    }
+    if (!std::ranges::all_of(command, strings::is_utf8)) {
+        return "The command is not valid UTF-8";
+    }
+    if (command.size() == 1) {
+        return "";
+    }
+    if (command.front().contains(' ') && command[1].starts_with('-') &&
+        !context.env().file_exists(command.front())) {
+        return fmt::format("Flags such as {} must come before the command", command[1]);
+    }
+    // The shell has replaced the pattern with several files, and only the first went to the flag.
+    namespace fs = std::filesystem;
+    std::error_code error;
+    const fs::file_status status = fs::status(command.front(), error);
+    const bool is_data = fs::is_regular_file(status) &&
+                         (status.permissions() & fs::perms::owner_exec) == fs::perms::none;
+    if (is_data && !first_given_flag(context, {"each", "collect"}).empty()) {
+        return fmt::format(
+            "\"{}\" is not a program. Put patterns in quotes, as in -each 'data/*.csv', and make a "
+            "script executable",
+            command.front()
+        );
+    }
+    return "";
+}
+
+std::string here_flags_problem(const Context& context) {
+    if (!context.on("here")) {
+        const std::string flag =
+            first_given_flag(context, {"each-line", "each-row", "node", "stdout", "stderr"});
+        return flag.empty() ? "" : fmt::format("Flag -{} requires -here", flag);
+    }
+    if (context.flags().given("each") && context.flags().given("each-line")) {
+        return "Flag -each cannot be combined with -each-line";
+    }
+    if (const std::string other = first_given_flag(context, {"each", "each-line"});
+        !other.empty() && context.flags().given("each-row")) {
+        return fmt::format("Flag -{} cannot be combined with -each-row", other);
+    }
+    const std::string flag =
+        first_given_flag(context, {"upload", "collect", "to", "disk", "image", "driver", "print"});
+    return flag.empty() ? ""
+                        : fmt::format(
+                              "Flag -here uses this directory and environment, so it cannot be "
+                              "combined with -{}",
+                              flag
+                          );
+}
+
+}  // namespace
+
+std::string first_given_flag(const Context& context, std::initializer_list<const char*> flags) {
+    const auto* const found =
+        std::ranges::find_if(flags, [&](const char* flag) { return context.flags().given(flag); });
+    return found == flags.end() ? "" : *found;
+}
+
+std::string submit_usage_problem(const Context& context) {
+    if (std::string problem = here_flags_problem(context); !problem.empty()) {
+        return problem;
+    }
+    for (const char* flag : {"after", "after-any"}) {
+        if (std::ranges::count(context.flags().list(flag), "") > 0) {
+            return fmt::format("Flag -{} is empty; give it the ID of an earlier job", flag);
+        }
+    }
+    const std::string mode = first_given_flag(context, {"attach", "resume"});
+    if (context.flags().given("to") && !context.on("wait") && mode != "attach") {
+        return "Flag -to requires -wait, because results are downloaded when the command waits";
+    }
+    if (mode.empty()) {
+        if (context.on("print") && context.on("wait")) {
+            return "Flag -print submits nothing, so it cannot be combined with -wait";
+        }
+        if (const std::string flag = first_given_flag(context, {"after", "after-any"});
+            context.on("print") && !flag.empty()) {
+            return fmt::format(
+                "Flag -print submits nothing, so it cannot be combined with -{}", flag
+            );
+        }
+        if (context.on("print") && context.on("dry-run")) {
+            return "Flag -print cannot be combined with -dry-run";
+        }
+        if (const std::string flag = first_given_flag(context, {"max-parallel", "max-failures"});
+            !flag.empty() && first_given_flag(context, {"each", "each-line", "each-row"}).empty()) {
+            return fmt::format("Flag -{} requires -each", flag);
+        }
+        if (context.flags().given("name") && !is_submission_name(context.text("name"))) {
+            return fmt::format(
+                "Flag -name takes up to {} letters, digits and \"-_.\", and begins with a letter "
+                "or digit",
+                kSubmissionNameLengthMax
+            );
+        }
+        return submitted_command_problem(context);
+    }
+    std::string other = first_given_flag(
+        context,
+        {"each",
+         "each-line",
+         "each-row",
+         "name",
+         "dry-run",
+         "node",
+         "upload",
+         "collect",
+         "image",
+         "driver",
+         "print",
+         "env",
+         "stdout",
+         "stderr"}
+    );
+    if (other.empty() && mode == "attach") {
+        other = first_given_flag(
+            context,
+            {"resume",
+             "cpus",
+             "memory",
+             "time",
+             "gpus",
+             "disk",
+             "retries",
+             "max-parallel",
+             "max-failures",
+             "after",
+             "after-any"}
+        );
+    }
+    if (!other.empty()) {
+        return fmt::format("Flag -{} cannot be combined with -{}", mode, other);
+    }
+    return context.arguments().empty()
+               ? ""
+               : fmt::format("Flag -{} uses the job's own command, so it takes none", mode);
+}
+
+void warn_of_other_placeholders(const Context& context) {
+    const std::string line = join(context.arguments(), " ");
+    for (const char* placeholder : {"{.}", "{/}", "{/.}"}) {
+        if (context.flags().given("each") && line.contains(placeholder)) {
+            context.ui().warn(fmt::format(
+                "Only {{}} is replaced with the input, so the command gets {} as it is.",
+                placeholder
+            ));
+        }
+    }
+}
+
+void warn_of_parallel_syntax(const Context& context) {
+    const std::string line = join(context.arguments(), " ");
+    if (expr::contains_match(line, R"((^|[\s/;|&("'])(env_parallel|parallel|sem|rush)\s)")) {
+        return;
+    }
+    if (const std::string mark = expr::first_capture(line, R"((?:^|\s)(::::?\+?)(?:\s|$))");
+        !mark.empty()) {
+        context.ui().warn(fmt::format(
+            "The command gets {} and the words after it as they are. To run it for each input, use "
+            "-each 'PATTERN' or -here -each-line FILE, with {{}} for the input.",
+            mark
+        ));
+    }
+    // ${1} is the shell's, and [0-9]{1} is a part of a regular expression.
+    const std::string mark =
+        expr::first_capture(line, R"((?:^|[^$\])])(\{(?:1(?:\.|/|//|/\.)?|//|#|%)\}))");
+    // With -each-row, the table's own checks cover the columns.
+    const bool is_column =
+        context.flags().given("each-row") && mark.starts_with("{1") && mark != "{1//}";
+    if (!mark.empty() && !is_column) {
+        context.ui().warn(fmt::format(
+            "The command gets {} as it is. With -each or -each-line, {{}} stands for the whole "
+            "input. For columns, use -here -each-row FILE.",
+            mark
+        ));
+    }
+}
+
+}  // namespace nl::cli
