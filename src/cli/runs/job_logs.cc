@@ -577,8 +577,7 @@ void add_job_logs_commands(Registry& registry) {
             "raw",
             "Print only the bytes of each item's standard output, from its latest attempt and in "
             "the order of the inputs. It fails if any are missing, or if an item has failed. With "
-            "-f, "
-            "it waits for them, and also shows their standard error."
+            "-f, it waits for them, and also shows their standard error."
         )
         .list_flag(
             "item",

@@ -3,13 +3,16 @@
 #include "cli/context.h"
 #include "cli/follow/monitor.h"
 #include "cli/job/job_source.h"
+#include "cli/requests/decode.h"
 #include "cli/requests/lookup.h"
 #include "cli/runs/queue.h"
 #include "cli/runs/run_view.h"
 #include "cli/runs/since.h"
 #include "cli/runs/usage_totals.h"
 #include "cli/submit/read_submission.h"
-#include "model/allocation/allocation.h"
+#include "model/allocation/alloc_list_stub.h"
+#include "model/answers/overview.h"
+#include "model/answers/run_responses.h"
 
 #include <algorithm>
 #include <map>
@@ -20,16 +23,14 @@ namespace {
 
 constexpr std::int64_t kSecond = 1'000'000'000;
 
-std::string seconds_between(Doc began, Doc ended) {
-    const WallTime from = read_time(began);
-    const WallTime to = read_time(ended);
-    return from.is_zero() || to.is_zero()
+std::string whole_seconds_of(const model::JobRun& run) {
+    return run.start_time == 0 || run.end_time == 0
                ? ""
-               : short_duration(Duration{(to - from).ns / kSecond * kSecond});
+               : short_duration(Duration{(run.end_time - run.start_time) / kSecond * kSecond});
 }
 
 /// Prints what the runs have used, by namespace and user.
-void print_run_totals(Context& context, const Value::List& runs) {
+void print_run_totals(Context& context, const std::vector<model::JobRun>& runs) {
     struct Totals {
         std::int64_t runs{0};
         std::int64_t failed{0};
@@ -39,15 +40,14 @@ void print_run_totals(Context& context, const Value::List& runs) {
         std::int64_t peak_memory_bytes{0};
     };
     std::map<std::pair<std::string, std::string>, Totals> by_user;
-    for (const Doc run : runs) {
-        Totals& totals = by_user[{run["Namespace"].text(), run["SubmitterName"].text()}];
-        const std::string status = run["Status"].text();
+    for (const model::JobRun& run : runs) {
+        Totals& totals = by_user[{run.namespace_, run.submitter_name}];
+        const std::string& status = run.status;
         ++totals.runs;
         totals.failed += status == "failed" || status == "lost" ? 1 : 0;
-        totals.allocs += run["Allocs"].integer();
-        totals.cpu_time += Duration{run["CPUTime"].integer()}.seconds();
-        totals.peak_memory_bytes =
-            std::max(totals.peak_memory_bytes, run["PeakMemoryBytes"].integer());
+        totals.allocs += run.allocs;
+        totals.cpu_time += run.cpu_time.seconds();
+        totals.peak_memory_bytes = std::max(totals.peak_memory_bytes, run.peak_memory_bytes);
     }
     std::vector<Row> rows{
         {"Namespace", "User", "Runs", "Failed", "Allocations", "CPU Seconds", "Peak Memory"}
@@ -112,31 +112,37 @@ Result<int> run_job_runs(Context& context, Api& api) {
     }
     std::vector<Row> rows{{"Job", "Version", "Status", "Trigger", "Submitted", "Took", "Exit Code"}
     };
+    NL_TRY_OR(const auto all, decode_rows<model::JobRun>(Value(shown)), "Error listing runs");
     // Without ACLs, runs have no user.
-    const bool has_users =
-        std::ranges::any_of(shown, [](Doc run) { return !run["SubmitterName"].text().empty(); });
+    const bool has_users = std::ranges::any_of(all, [](const model::JobRun& run) {
+        return !run.submitter_name.empty();
+    });
     if (has_users) {
         rows.front().emplace_back("User");
     }
     const auto is_waiting = [](Doc run) { return run["Status"].text() == "pending"; };
-    for (const Value& value : without_long_backlog(context, shown, is_waiting, "all")) {
-        const Doc run(value);
+    NL_TRY_OR(
+        const auto listed,
+        decode_rows<model::JobRun>(Value(without_long_backlog(context, shown, is_waiting, "all"))),
+        "Error listing runs"
+    );
+    for (const model::JobRun& run : listed) {
         rows.push_back(
-            {run["ID"].text(),
-             run["JobVersion"].integer_text(),
-             run[run["Outcome"].text().empty() ? "Status" : "Outcome"].text(),
-             run["Trigger"].text(),
-             context.time(run["SubmitTime"]),
-             seconds_between(run["StartTime"], run["EndTime"]),
-             run["ExitCode"].is_null() ? "" : run["ExitCode"].integer_text()}
+            {run.id,
+             fmt::to_string(run.job_version),
+             run.outcome.empty() ? run.status : run.outcome,
+             run.trigger,
+             context.time(WallTime{run.submit_time}),
+             whole_seconds_of(run),
+             run.exit_code ? fmt::to_string(*run.exit_code) : ""}
         );
         if (has_users) {
-            rows.back().push_back(run["SubmitterName"].text());
+            rows.back().push_back(run.submitter_name);
         }
     }
     context.ui().line(table(rows, "-"));
     if (!since.is_zero()) {
-        print_run_totals(context, shown);
+        print_run_totals(context, all);
     }
     return 0;
 }
@@ -152,20 +158,26 @@ bool selects_steps(const Context& context) {
            !context.text("only").empty();
 }
 
+bool can_run_again(const model::AllocListStub& alloc) {
+    const bool has_failed = alloc.client_status == model::AllocClientStatus::Failed ||
+                            alloc.client_description == model::kOutOfTime;
+    const auto& requested = alloc.desired_transition;
+    const bool is_killed_by_drain = alloc.client_status == model::AllocClientStatus::Complete &&
+                                    requested && requested->migrate.value_or(false) &&
+                                    requested->force_reschedule.value_or(false);
+    const bool is_retryable =
+        alloc.desired_status == model::AllocDesiredStatus::Run ? has_failed : is_killed_by_drain;
+    return is_retryable && alloc.next_allocation.is_nil();
+}
+
 /// Reschedules the failed allocations of a batch job that is not a workflow.
 Result<int> retry_allocations(Context& context, Api& api, const std::string& job) {
-    NL_TRY_OR(const Value allocs, api.get({"job", job, "allocations"}), "Error querying the job");
-    if (std::ranges::none_of(Doc(allocs).list(), [](Doc alloc) {
-            const bool has_failed = alloc["ClientStatus"].text() == "failed" ||
-                                    alloc["ClientDescription"].text() == model::kOutOfTime;
-            const Doc requested = alloc["DesiredTransition"];
-            const bool is_killed_by_drain = alloc["ClientStatus"].text() == "complete" &&
-                                            requested["Migrate"].flag() &&
-                                            requested["ForceReschedule"].flag();
-            const bool is_retryable =
-                alloc["DesiredStatus"].text() == "run" ? has_failed : is_killed_by_drain;
-            return is_retryable && alloc["NextAllocation"].text().empty();
-        })) {
+    NL_TRY_OR(
+        const auto allocs,
+        decode_rows<model::AllocListStub>(api.get({"job", job, "allocations"})),
+        "Error querying the job"
+    );
+    if (std::ranges::none_of(allocs, can_run_again)) {
         return failure("Job \"{}\" has no failed allocations to run again", job);
     }
     const Value::Map request{
@@ -207,22 +219,19 @@ Result<int> run_job_again(Context& context, Api& api) {
         request.insert_or_assign("Only", !only.empty());
     }
     NL_TRY_OR(
-        const Value response,
-        api.put({"job", job, "run", "again"}, {}, request),
+        const model::RunAgainInfo again,
+        decode_response<model::RunAgainInfo>(api.put({"job", job, "run", "again"}, {}, request)),
         "Error rerunning the workflow"
     );
-    const Doc again(response);
     context.line(
-        "{}: {}",
-        context.on("plan") ? "Would run again" : "Running again",
-        join(texts(again["Steps"].list()), ", ")
+        "{}: {}", context.on("plan") ? "Would run again" : "Running again", join(again.steps, ", ")
     );
-    if (!again["Kept"].list().empty()) {
-        context.line("Reusing the results of: {}", join(texts(again["Kept"].list()), ", "));
+    if (!again.kept.empty()) {
+        context.line("Reusing the results of: {}", join(again.kept, ", "));
     }
     return context.on("plan") || context.on("detach")
                ? 0
-               : follow_run(context, api, job, again["JobVersion"].integer());
+               : follow_run(context, api, job, static_cast<std::int64_t>(again.job_version));
 }
 
 Result<int> run_job_pause(Context& context, Api& api) {
@@ -259,9 +268,11 @@ Result<int> run_job_pause(Context& context, Api& api) {
         // Older servers hold no item of a paused run.
         return pause_array(context, api, job, false);
     }
-    const Value run = ends ? Value() : api.get_for_display({"job", job, "run"});
-    const auto is_waiting = [](Doc step) { return step["State"].text() == "waiting"; };
-    if (!run.is_null() && std::ranges::none_of(Doc(run)["Steps"].list(), is_waiting)) {
+    const auto run = for_display(
+        decode_response<model::RunInfo>(ends ? Value() : api.get_for_display({"job", job, "run"}))
+    );
+    if (!run.state.empty() &&
+        std::ranges::count(run.steps, "waiting", &model::StepInfo::state) == 0) {
         context.ui().warn(
             "The pause holds nothing, because no step of this run is waiting to start."
         );

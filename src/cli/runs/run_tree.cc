@@ -35,12 +35,12 @@ const StepMark& mark_of(const std::string& state) {
     return at == kMarks.end() ? kMarks[3] : *at;
 }
 
-std::string line_of(const Context& context, Doc step, std::size_t columns) {
-    const std::string state = step["State"].text();
-    std::string text = step["Name"].text();
+std::string line_of(const Context& context, const model::StepInfo& step, std::size_t columns) {
+    const std::string& state = step.state;
+    std::string text = step.name;
     const std::string progress = step_progress(step);
     const std::string time = step_elapsed(context, step);
-    const std::string why = step["Why"].text();
+    const std::string& why = step.why;
     text += progress.empty() ? "" : " " + progress;
     text += state == "retrying" ? (progress.empty() ? " retrying" : ", retrying") : "";
     text += time.empty() ? "" : " " + time;
@@ -62,11 +62,9 @@ std::string line_of(const Context& context, Doc step, std::size_t columns) {
 
 }  // namespace
 
-std::string step_elapsed(const Context& context, Doc step) {
-    const Value::List& attempts = step["Attempts"].list();
-    const Doc attempt = attempts.empty() ? Doc() : Doc(attempts.back());
-    const WallTime began = read_time(attempt["Began"]);
-    const WallTime ended = read_time(attempt["Ended"]);
+std::string step_elapsed(const Context& context, const model::StepInfo& step) {
+    const WallTime began{step.attempts.empty() ? 0 : step.attempts.back().began};
+    const WallTime ended{step.attempts.empty() ? 0 : step.attempts.back().ended};
     if (began.is_zero()) {
         return "";
     }
@@ -77,26 +75,23 @@ std::string step_elapsed(const Context& context, Doc step) {
     return short_duration(Duration{std::max<std::int64_t>(time.ns, 0) / unit * unit});
 }
 
-std::string step_progress(Doc step) {
-    const std::int64_t count = step["Count"].integer();
+std::string step_progress(const model::StepInfo& step) {
+    const std::int64_t count = step.count;
     if (count <= 1) {
         return "";
     }
     // A service step succeeds when its instances are healthy; they never finish.
-    if (step["State"].text() == "succeeded" && step["Done"].integer() == 0) {
-        return fmt::format("{} of {} running", step["Running"].integer(), count);
+    if (step.state == "succeeded" && step.done == 0) {
+        return fmt::format("{} of {} running", step.running, count);
     }
-    const std::int64_t failed = step["Failed"].integer();
+    const std::int64_t failed = step.failed;
     return fmt::format(
-        "{} of {}{}",
-        step["Done"].integer(),
-        count,
-        failed > 0 ? fmt::format(", {} failed", failed) : ""
+        "{} of {}{}", step.done, count, failed > 0 ? fmt::format(", {} failed", failed) : ""
     );
 }
 
-std::string run_tree(const Context& context, Doc run, TreeSize size) {
-    const Value::List& steps = run["Steps"].list();
+std::string run_tree(const Context& context, const model::RunInfo& run, TreeSize size) {
+    const std::vector<model::StepInfo>& steps = run.steps;
     std::vector<std::size_t> shown(steps.size());
     for (std::size_t i = 0; i < steps.size(); ++i) {
         shown[i] = i;
@@ -104,19 +99,19 @@ std::string run_tree(const Context& context, Doc run, TreeSize size) {
     const std::size_t room = std::max<std::size_t>(size.lines, 4) - 2;
     if (shown.size() > room) {
         std::ranges::stable_sort(shown, {}, [&](std::size_t i) {
-            return mark_of(Doc(steps[i])["State"].text()).rank;
+            return mark_of(steps[i].state).rank;
         });
         shown.resize(room - 1);
         std::ranges::sort(shown);
     }
     std::string out;
     for (const std::size_t i : shown) {
-        out += line_of(context, Doc(steps[i]), size.columns) + "\n";
+        out += line_of(context, steps[i], size.columns) + "\n";
     }
     if (shown.size() < steps.size()) {
         std::map<std::string, std::size_t> count;
-        for (const Value& step : steps) {
-            ++count[Doc(step)["State"].text()];
+        for (const model::StepInfo& step : steps) {
+            ++count[step.state];
         }
         std::string all;
         for (const auto& [state, number] : count) {

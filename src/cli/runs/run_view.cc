@@ -1,6 +1,7 @@
 #include "cli/runs/run_view.h"
 
 #include "cli/alloc/terminal.h"
+#include "cli/requests/decode.h"
 #include "cli/requests/wait.h"
 #include "cli/runs/run_tree.h"
 
@@ -19,11 +20,6 @@ constexpr Duration kPause = milliseconds(500);
 /// A run this large changes constantly, and each query makes the servers send megabytes.
 constexpr std::size_t kManySteps = 1'000;
 
-Doc last_attempt(Doc step) {
-    const Value::List& attempts = step["Attempts"].list();
-    return attempts.empty() ? Doc() : Doc(attempts.back());
-}
-
 std::string painted(const Context& context, const std::string& state) {
     const Ui& ui = context.ui();
     return state == "succeeded"                        ? ui.green(state)
@@ -32,8 +28,8 @@ std::string painted(const Context& context, const std::string& state) {
                                                        : state;
 }
 
-void print_change(const Context& context, Doc step, std::size_t width) {
-    const std::string state = step["State"].text();
+void print_change(const Context& context, const model::StepInfo& step, std::size_t width) {
+    const std::string& state = step.state;
     std::vector<std::string> more;
     const auto add = [&](std::string text) {
         if (!text.empty()) {
@@ -43,11 +39,11 @@ void print_change(const Context& context, Doc step, std::size_t width) {
     add(step_progress(step));
     const bool is_over = state == "succeeded" || state == "failed" || state == "stopped";
     add(is_over ? step_elapsed(context, step) : "");
-    add(step["Why"].text());
+    add(step.why);
     context.line(
         "    {}  {:<{}}  {}{}",
         local_time(context.env().now(), context.env().utc_offset_seconds(context.env().now())),
-        step["Name"].text(),
+        step.name,
         width,
         painted(context, state),
         more.empty() ? "" : fmt::format(" ({})", join(more, "; "))
@@ -55,18 +51,19 @@ void print_change(const Context& context, Doc step, std::size_t width) {
 }
 
 /// Prints the steps whose state or external dependency has changed.
-void print_changes(const Context& context, Doc run, std::map<std::string, std::string>& seen) {
+void print_changes(
+    const Context& context, const model::RunInfo& run, std::map<std::string, std::string>& seen
+) {
     std::size_t width = 0;
-    for (const Value& step : run["Steps"].list()) {
-        width = std::max(width, Doc(step)["Name"].text().size());
+    for (const model::StepInfo& step : run.steps) {
+        width = std::max(width, step.name.size());
     }
-    for (const Value& value : run["Steps"].list()) {
-        const Doc step(value);
-        const std::string state = step["State"].text();
-        const std::string why = step["Why"].text();
+    for (const model::StepInfo& step : run.steps) {
+        const std::string& state = step.state;
+        const std::string& why = step.why;
         const bool waits_elsewhere = state == "waiting" && why.starts_with("waits for ");
         const std::string now = state + step_progress(step) + (waits_elsewhere ? why : "");
-        std::string& known = seen[step["Name"].text()];
+        std::string& known = seen[step.name];
         if (now != known && (state != "waiting" || waits_elsewhere)) {
             print_change(context, step, width);
         }
@@ -75,7 +72,7 @@ void print_changes(const Context& context, Doc run, std::map<std::string, std::s
 }
 
 /// Overwrites the previous drawing and returns the number of lines drawn.
-std::size_t draw(const Context& context, Doc run, std::size_t drawn) {
+std::size_t draw(const Context& context, const model::RunInfo& run, std::size_t drawn) {
     TreeSize size;
     if (const TerminalAccess terminal = system_terminal(); terminal.size) {
         const TerminalSize now = terminal.size();
@@ -117,25 +114,26 @@ Result<int> follow_run(
             query.emplace_back("version", fmt::format("{}", *version));
         }
         NL_TRY_OR(
-            const Value response, wait.watch({"job", job, "run"}, query), "Error reading the run"
+            const model::RunInfo run,
+            decode_response<model::RunInfo>(wait.watch({"job", job, "run"}, query)),
+            "Error reading the run"
         );
-        const Doc run(response);
         if (draws) {
             drawn = draw(context, run, drawn);
         } else {
             print_changes(context, run, seen);
         }
-        if (run["ExitCode"].is_null()) {
-            if (run["Steps"].list().size() >= kManySteps) {
+        if (!run.exit_code) {
+            if (run.steps.size() >= kManySteps) {
                 wait.pace(kPause);
             }
             continue;
         }
-        const std::string state = run["State"].text();
-        const std::string why = run["Why"].text();
+        const std::string& state = run.state;
+        const std::string& why = run.why;
         context.line(
             "\nThe run of version {} {}{}",
-            run["JobVersion"].integer(),
+            run.job_version,
             state == "stopped" ? "was " + painted(context, state) : painted(context, state),
             why.empty() ? "" : ": " + why
         );
@@ -146,24 +144,25 @@ Result<int> follow_run(
                 job
             );
         }
-        return static_cast<int>(run["ExitCode"].integer());
+        return static_cast<int>(*run.exit_code);
     }
 }
 
 void show_steps(const Context& context, Doc run) {
     std::vector<Row> rows{{"Step", "State", "Copies", "Attempts", "Took", "Exit Code", "Reason"}};
-    for (const Value& value : run["Steps"].list()) {
-        const Doc step(value);
-        const Doc last = last_attempt(step);
+    const model::RunInfo info = for_display(decode_response<model::RunInfo>(run.value()));
+    for (const model::StepInfo& step : info.steps) {
+        const auto exit_code =
+            step.attempts.empty() ? std::nullopt : step.attempts.back().exit_code;
         const std::string copies = step_progress(step);
         rows.push_back(
-            {step["Name"].text(),
-             step["State"].text(),
-             copies.empty() ? step["Count"].integer_text() : copies,
-             fmt::format("{}", step["Attempts"].list().size()),
+            {step.name,
+             step.state,
+             copies.empty() ? fmt::to_string(step.count) : copies,
+             fmt::format("{}", step.attempts.size()),
              step_elapsed(context, step),
-             last["ExitCode"].is_null() ? "" : last["ExitCode"].integer_text(),
-             step["Why"].text()}
+             exit_code ? fmt::to_string(*exit_code) : "",
+             step.why}
         );
     }
     context.ui().line(table(rows, "-"));

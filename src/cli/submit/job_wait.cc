@@ -68,8 +68,8 @@ void add_job_wait_commands(Registry& registry) {
         .help(
             "Waits for each job in turn, as `job submit -wait` does. It shows an array's progress "
             "and failures, prints a single command's output, and downloads the results of "
-            "-collect. "
-            "For a periodic or parameterized job, it uses the latest run. Ctrl-C stops no job.\n\n"
+            "-collect. For a periodic or parameterized job, it uses the latest run. Ctrl-C stops "
+            "no job.\n\n"
             "It waits for all jobs even if one fails, and returns the exit code of the first that "
             "did not succeed: that of a single command, 1 if an item failed, 2 if no node can run "
             "the job, and 3 if it was stopped."
