@@ -150,8 +150,8 @@ Result<void> fit_rows_to_header(InputTable& table) {
         if (row.values.size() != names.size()) {
             return failure(
                 "{}: line {} has {} value{}, but the header on line {} has {}: remove any title "
-                "above the "
-                "header or note below the table, and put a value with a separator in quotes{}",
+                "above the header or note below the table, and put a value with a separator in "
+                "quotes{}",
                 table.name,
                 row.line,
                 row.values.size(),
@@ -226,13 +226,6 @@ Result<void> check_table_header(InputTable& table) {
                 one_line(names[column], kQuotedCellWidth)
             );
         }
-    }
-    if (std::ranges::all_of(names, is_whole_number)) {
-        table.warnings.push_back(fmt::format(
-            "Line {} of {} has only numbers, but it is the header, so it does not run.",
-            table.header.line,
-            table.name
-        ));
     }
     return {};
 }
@@ -345,6 +338,15 @@ Result<std::vector<std::string>> check_column_names(
                 one_line(model::join_row(columns), 2 * kQuotedCellWidth)
             ));
         }
+    }
+    // Only a name proves that the first line is a header, and neither a title nor a row.
+    if (!has_known_name) {
+        warnings.push_back(fmt::format(
+            "Line {} of {} is the header, so it does not run: {}",
+            table.header.line,
+            table.name,
+            one_line(model::join_row(columns), 2 * kQuotedCellWidth)
+        ));
     }
     return warnings;
 }

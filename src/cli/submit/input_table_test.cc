@@ -75,11 +75,22 @@ TEST(InputTable, WhatCouldBeMisreadNamesItsLine) {
 }
 
 TEST(InputTable, DoubtfulRowsRunWithAWarning) {
-    for (const char* text : {"a,b\nx,1\nTotal,1\n", "a,b\nx ,1\n", "10,20\n30,40\n"}) {
+    for (const char* text : {"a,b\nx,1\nTotal,1\n", "a,b\nx ,1\n"}) {
         const Result<InputTable> table = read_input_table(text, "t.csv");
         ASSERT_TRUE(table.has_value()) << text;
         EXPECT_EQ(table->warnings.size(), 1U) << text;
     }
+}
+
+TEST(InputTable, AHeaderThatTheCommandDoesNotNameIsShown) {
+    const Result<InputTable> table = read_input_table("\nResults\n\nname\nx\n", "t.csv");
+    ASSERT_TRUE(table.has_value());
+    EXPECT_EQ(
+        check_column_names(*table, std::vector<std::string>{"{1}"})
+            .value_or(std::vector<std::string>()),
+        std::vector<std::string>{"Line 2 of t.csv is the header, so it does not run: Results"}
+    );
+    EXPECT_EQ(check_column_names(*table, std::vector<std::string>{"{Results}"})->size(), 0U);
 }
 
 TEST(InputTable, TheCommandRevealsATitleThatFits) {
