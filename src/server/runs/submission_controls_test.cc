@@ -191,7 +191,7 @@ TEST_F(SubmissionControls, NumbersAreConsecutiveAndLast) {
     model::Job again = stored("b");
     again.meta.clear();
     submit(again);
-    EXPECT_EQ(take_starts(), Starts{"b1"});
+    EXPECT_EQ(take_starts(), Starts{"b1+"});
     EXPECT_EQ(items("b").number, 2);
     EXPECT_EQ(items("b").items.at(2).number, 4);
     EXPECT_EQ(model::item_number(stored("b"), 3), 0);
@@ -245,7 +245,7 @@ TEST_F(SubmissionControls, AFailureEndsAChainThatCanBeResumed) {
     for (const char* id : {"a", "b", "c"}) {
         resume(id);
     }
-    EXPECT_EQ(take_starts(seconds(1)), Starts{"a0"});
+    EXPECT_EQ(take_starts(seconds(1)), Starts{"a0+"});
     EXPECT_EQ(take_starts(), (Starts{"b0", "b1", "c0"}));
     EXPECT_EQ(outcomes("c"), "complete: succeeded");
 }
@@ -307,7 +307,7 @@ TEST_F(SubmissionControls, AnArrayEndsWithoutItsCancelledItemsAndResumesThem) {
     EXPECT_EQ(take_starts(), (Starts{"a0", "a1", "a2"}));
     EXPECT_EQ(outcomes("a"), "stopped: cancelled succeeded succeeded cancelled");
     resume("a");
-    EXPECT_EQ(take_starts(), (Starts{"a0", "a3"}));
+    EXPECT_EQ(take_starts(), (Starts{"a0+", "a3"}));
     EXPECT_EQ(items("a").status, "complete");
 }
 
@@ -433,7 +433,7 @@ TEST_F(SubmissionControls, AnArrayHaltsAtItsFailureLimitUntilItIsResumed) {
     // The limit is not a part of the work, so changing it repeats no success.
     failing.clear();
     submit(submitted_array(5));
-    EXPECT_EQ(take_starts(), Starts{"a4"});
+    EXPECT_EQ(take_starts(), Starts{"a4+"});
     EXPECT_EQ(items("a").status, "complete");
 }
 
