@@ -18,11 +18,11 @@ struct OptionRow {
 // clang-format off
 constexpr OptionRow kOptionRows[] = {
     {"sbatch srun salloc", Support::Applied,
-     "b:begin= D:chdir/workdir= M:clusters=~ comment= cpus-per-gpu= c:cpus-per-task= d:dependency= "
-     "x:exclude= exclusive? gpu-bind=~ G:gpus= gpus-per-node= gpus-per-task= gres= h:help/usage "
-     "H:hold J:job-name= mem= mem-per-cpu= mem-per-gpu= mincpus= w:nodelist= N:nodes= n:ntasks= "
-     "ntasks-per-gpu=~ ntasks-per-node/tasks-per-node= O:overcommit~ p:partition= Q:quiet signal= "
-     "t:time= V:version wckey="},
+     "b:begin= D:chdir/workdir= M:clusters/cluster=~ comment= cpus-per-gpu= c:cpus-per-task= "
+     "d:dependency= x:exclude= exclusive? gpu-bind=~ G:gpus= gpus-per-node= gpus-per-task= gres= "
+     "h:help/usage H:hold J:job-name= mem= mem-per-cpu= mem-per-gpu= mincpus= w:nodelist= N:nodes= "
+     "n:ntasks= ntasks-per-gpu=~ ntasks-per-node/tasks-per-node= O:overcommit~ p:partition= "
+     "Q:quiet signal= t:time= V:version wckey="},
     {"sbatch srun salloc", Support::Ignored,
      "A:account= C:constraint= L:licenses=~ mail-type= mail-user= nice? prefer= priority=~ q:qos= "
      "tmp=~"},
@@ -52,8 +52,9 @@ constexpr OptionRow kOptionRows[] = {
     {"salloc", Support::Accepted, "bell no-bell"},
     {"salloc", Support::Refused, "K:kill-command? no-shell"},
     {"squeue", Support::Applied,
-     "A:account+ r:array M:clusters=~ o:format= O:Format= help/usage j:jobs/job+ l:long me n:name+ "
-     "w:nodelist+ h:noheader p:partition+ q:qos+ S:sort=~ start~ t:states+ u:user/users+ V:version"},
+     "A:account/accounts+ r:array M:clusters=~ o:format= O:Format= help/usage j:jobs/job+ l:long me "
+     "n:name+ w:nodelist/nodes+ h:noheader p:partition/partitions+ q:qos+ S:sort=~ start~ "
+     "t:states+ u:user/users+ V:version"},
     {"squeue", Support::Accepted,
      "a:all array-unique~ federation~ hide~ local~ P:priority~ sibling~ v:verbose~"},
     {"squeue", Support::Refused,

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <tuple>
 
 namespace nl::slurm {
 namespace {
@@ -30,11 +31,12 @@ bool has_joined_words(const std::vector<std::string>& words, const std::string& 
     return false;
 }
 
-/// "NVIDIA A100-SXM4-40GB" is an a100 and an a100_40gb, but "RTX A1000" is neither.
+/// "NVIDIA A100-SXM4-40GB" is an a100, an a100_40gb and an a100-40g, but "RTX A1000" is none.
 bool is_variant_of(std::string_view model, std::string_view wanted) {
     const std::vector<std::string> words = words_of_model(model);
     return std::ranges::all_of(words_of_model(wanted), [&](const std::string& word) {
-        return has_joined_words(words, word);
+        return has_joined_words(words, word) || has_joined_words(words, word + "b") ||
+               has_joined_words(words, word + "gb");
     });
 }
 
@@ -81,6 +83,37 @@ std::vector<GpuRequest> request_gpus(
         out.models.assign(sufficient.begin(), sufficient.end());
     }
     return {out};
+}
+
+/// Where services leave no whole core, a job can still share one.
+std::int64_t usable_cores(const Node& node) {
+    return std::max<std::int64_t>(node.cpus, 1);
+}
+
+/// A job for a whole node is sized for the greatest of these, because it could not fill a larger
+/// node. A node that takes no jobs would keep it waiting.
+std::tuple<bool, std::int64_t, std::int64_t> size_of_node(const Node& node) {
+    return {node.is_up && !node.is_draining, usable_cores(node), count_cards(node.exclusive_gpus)};
+}
+
+/// Asks for all cards of `largest`, or for as many of a node of the same size.
+std::vector<GpuRequest> request_all_gpus(
+    const Node& largest, const std::string& model, const std::vector<Node>& nodes
+) {
+    std::vector<GpuRequest> out = requests_by_model(largest.exclusive_gpus, INT64_MAX);
+    if (out.size() != 1) {
+        return out;
+    }
+    std::set<std::string> models{out[0].models[0]};
+    for (const Node& node : nodes) {
+        for (const auto& [variant, count] : variants_among(node.exclusive_gpus, model)) {
+            if (size_of_node(node) == size_of_node(largest) && count == out[0].count) {
+                models.insert(variant);
+            }
+        }
+    }
+    out[0].models.assign(models.begin(), models.end());
+    return out;
 }
 
 /// Returns the first of the request's partitions that is a pool or a declared name, or "".
@@ -242,6 +275,7 @@ Result<Placement> place(
     const Request& request, const std::string& partition, const Cluster& cluster
 ) {
     const std::vector<std::string> named = named_nodes(request, cluster);
+    NL_TRY_VOID(check_named_nodes(request.options, named));
     std::vector<Node> left = cluster.nodes;
     std::erase_if(left, [&](const Node& node) {
         return !node.is_usable || node.partition != partition ||
@@ -262,9 +296,9 @@ Result<Placement> place(
     };
     const std::string kind = has_model ? "GPUs of the model " + model : "GPUs";
     NL_TRY_VOID(keep_nodes_with(left, request.gpus, gpus, kind, "--gres or --gpus"));
-    // Where services leave no whole core, a job can still share one.
-    const auto cpus = [](const Node& node) { return std::max<std::int64_t>(node.cpus, 1); };
-    NL_TRY_VOID(keep_nodes_with(left, request.cpus, cpus, "cores", "--cpus-per-task or --ntasks"));
+    NL_TRY_VOID(
+        keep_nodes_with(left, request.cpus, usable_cores, "cores", "--cpus-per-task or --ntasks")
+    );
     const std::int64_t memory_mb = request.memory_mb.value_or(0);
     NL_TRY_VOID(keep_nodes_with(left, memory_mb, &Node::memory_mb, "MiB of memory", "--mem"));
     const std::string asked = known_partition(request, cluster);
@@ -280,18 +314,15 @@ Result<Placement> place(
     if (request.gpus > 0) {
         out.gpus = request_gpus(request.gpus, model, left);
     }
-    // Only the largest node is certain to be full with these.
-    const Node& largest = *std::ranges::max_element(left, {}, [&](const Node& node) {
-        return std::pair(cpus(node), count_cards(node.exclusive_gpus));
-    });
+    const Node& largest = *std::ranges::max_element(left, {}, size_of_node);
     if (out.memory_mb == 0) {
         out.memory_mb = largest.memory_mb;
     }
     if (request.options.has("exclusive")) {
-        out.cpus = cpus(largest);
+        out.cpus = usable_cores(largest);
         // Otherwise the job waits until the cards that it has asked for are free.
         if (count_cards(variants_among(largest.exclusive_gpus, model)) >= request.gpus) {
-            out.gpus = requests_by_model(largest.exclusive_gpus, INT64_MAX);
+            out.gpus = request_all_gpus(largest, model, left);
         }
     }
     return out;

@@ -19,7 +19,6 @@ constexpr std::pair<std::string_view, std::string_view> kChoices[] = {
     {"exclusive", "-"},
     {"kill-on-bad-exit", "- 0 1"},
     {"kill-on-invalid-dep", "yes"},
-    {"mpi", "none"},
     {"open-mode", "append truncate"},
     {"propagate", "- all as core cpu data fsize memlock nofile nproc rss stack"},
     {"wait-all-nodes", "0 1"},
@@ -71,10 +70,9 @@ Result<void> read_nodes(Request& request) {
     }
     NL_TRY_OR(request.nodes, expand_host_list(options.text("nodelist")), "--nodelist");
     NL_TRY_OR(request.excluded_nodes, expand_host_list(options.text("exclude")), "--exclude");
-    if (request.nodes.size() > 1 && options.text("nodes") != "1") {
-        return several_nodes("--nodelist=" + options.text("nodelist"));
-    }
-    return {};
+    // Only the cluster can tell which names in an #SBATCH line are another site's.
+    return options.directives.contains("nodelist") ? Result<void>()
+                                                   : check_named_nodes(options, request.nodes);
 }
 
 Result<void> read_tasks(Request& request) {
@@ -199,6 +197,18 @@ Result<void> read_gpus(Request& request) {
     return {};
 }
 
+/// A single task has nobody to talk to, so it needs no PMI.
+Result<void> check_mpi(Request& request) {
+    const std::string kind = lower_case(request.options.text("mpi", "none"));
+    if (kind != "none" && (request.tasks > 1 || !kind.starts_with("pmi"))) {
+        return failure(
+            "--mpi={} is not supported: start several MPI tasks with mpirun",
+            request.options.text("mpi")
+        );
+    }
+    return {};
+}
+
 Result<void> read_cpus(Request& request) {
     NL_TRY(const std::int64_t per_task, count_of(request.options, "cpus-per-task"));
     NL_TRY(const std::int64_t per_gpu, count_of(request.options, "cpus-per-gpu"));
@@ -251,10 +261,17 @@ Result<Request> read_request(Options options) {
     NL_TRY_VOID(check_choices(options));
     Request out{.options = std::move(options)};
     for (const auto read :
-         {read_nodes, read_tasks, read_gpus, read_cpus, read_memory, read_schedule}) {
+         {read_nodes, read_tasks, read_gpus, check_mpi, read_cpus, read_memory, read_schedule}) {
         NL_TRY_VOID(read(out));
     }
     return out;
+}
+
+Result<void> check_named_nodes(const Options& options, const std::vector<std::string>& nodes) {
+    if (nodes.size() > 1 && options.text("nodes") != "1") {
+        return several_nodes("--nodelist=" + options.text("nodelist"));
+    }
+    return {};
 }
 
 bool names_other_cluster(const Options& options) {

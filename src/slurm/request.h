@@ -43,6 +43,9 @@ struct Request {
 /// Errors name the option.
 Result<Request> read_request(Options options);
 
+/// Fails if the job must run on all of several `nodes` from --nodelist, and not on any one of them.
+Result<void> check_named_nodes(const Options& options, const std::vector<std::string>& nodes);
+
 /// Fails if --clusters names another cluster, unless an #SBATCH line does.
 Result<void> check_cluster_option(const Options& options);
 bool names_other_cluster(const Options& options);

@@ -87,6 +87,34 @@ TEST(Slurm, AModelMatchesAllItsVariantsInTheWholeCluster) {
     EXPECT_TRUE(place_cards("gpu:h100:1").value().warning.contains("h100"));
 }
 
+TEST(Slurm, AnExclusiveJobFitsEachOfTheLargestNodesThatTakeJobs) {
+    const Cluster cluster{
+        .nodes =
+            {
+                {.name = "a", .cpus = 4, .exclusive_gpus = {{"A", 2}}},
+                {.name = "b", .cpus = 4, .exclusive_gpus = {{"B", 2}}},
+                {.name = "drained", .is_draining = true, .cpus = 8, .exclusive_gpus = {{"C", 4}}},
+                {.name = "small", .cpus = 2, .exclusive_gpus = {{"D", 2}}},
+            }
+    };
+    Options options;
+    options.set("exclusive", "");
+    const Placement placement = place(read_request(options).value(), "", cluster).value();
+    EXPECT_EQ(placement.cpus, 4);
+    EXPECT_EQ(placement.gpu_count(), 2);
+    EXPECT_EQ(placement.gpus.at(0).models, (std::vector<std::string>{"A", "B"}));
+}
+
+TEST(Slurm, AStepWaitsForCoresOnlyIfItIsExclusive) {
+    const auto waits = [](const std::vector<std::string>& words) {
+        const Options options = parse_options("srun", words).value();
+        return read_step(options, {{"SLURM_CPUS_ON_NODE", "4"}}).value().has_own_cores;
+    };
+    EXPECT_FALSE(waits({"-c4", "a"}));
+    EXPECT_TRUE(waits({"-c4", "--exact", "a"}));
+    EXPECT_FALSE(waits({"--exclusive", "--overlap", "a"}));
+}
+
 TEST(Slurm, ADrainedNodeShowsItsReasonAndItsCards) {
     const Node node{
         .name = "a",

@@ -131,13 +131,11 @@ Result<Step> read_step(Options options, const StringMap& own) {
         out.gpus = std::ssize(out.job_cards);
     }
     NL_TRY_VOID(check_step_fits(out, own));
-    // A step inside a step would wait forever for what its own parent holds.
-    const bool may_wait = !given.has("overlap") && !is_inside_step(own);
-    const bool is_exclusive =
-        !given.has("overlap") && (given.has("exclusive") || given.has("exact"));
+    const bool may_wait = !given.has("overlap");
     out.has_own_cores =
-        out.job_cpus > 0 && (is_exclusive || (may_wait && given.has("cpus-per-task")));
-    out.has_own_gpus = may_wait && request.gpus > 0;
+        may_wait && out.job_cpus > 0 && (given.has("exclusive") || given.has("exact"));
+    // A step inside a step would wait forever for the cards that its own parent holds.
+    out.has_own_gpus = may_wait && request.gpus > 0 && !is_inside_step(own);
     const std::string tasks = std::to_string(request.tasks);
     out.variables["SLURM_STEP_NUM_TASKS"] = out.variables["SLURM_STEP_TASKS_PER_NODE"] = tasks;
     if (!given.has("preserve-env")) {

@@ -61,11 +61,7 @@ Result<void> update_node_states(Api& api, const slurm::Update& update) {
         if (std::ranges::count(update.nodes, node.name) == 0) {
             continue;
         }
-        const Result<Value> reply = api.put({"node", node.id, "eligibility"}, {}, body);
-        if (!reply && reply.error().code == ErrorCode::PermissionDenied) {
-            return failure("only an administrator can drain or resume a node");
-        }
-        NL_TRY_VOID_OR(reply, "cannot change node {}", node.name);
+        NL_TRY_VOID(api.put({"node", node.id, "eligibility"}, {}, body));
     }
     return {};
 }
@@ -82,9 +78,14 @@ Result<int> run_scontrol_update(Context& context, const std::vector<std::string>
             reference.number
         );
     }
-    if (!update.nodes.empty()) {
-        NL_TRY_VOID(update_node_states(*api, update));
+    if (update.nodes.empty()) {
+        return 0;
     }
+    const Result<void> changed = update_node_states(*api, update);
+    if (!changed && changed.error().code == ErrorCode::PermissionDenied) {
+        return failure("only an administrator can drain or resume a node: use sudo on a server");
+    }
+    NL_TRY_VOID_OR(changed, "cannot update the nodes");
     return 0;
 }
 

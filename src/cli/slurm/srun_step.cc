@@ -61,7 +61,14 @@ public:
             collect(env, kFirstCoreByte, step.request.cpus, step.job_cpus);
         }
         if (step.has_own_gpus) {
-            cards = collect(env, kFirstGpuByte, std::ssize(cards), std::ssize(step.job_cards));
+            cards = collect(
+                env,
+                kFirstGpuByte,
+                std::ssize(cards),
+                std::ssize(step.job_cards),
+                "srun: the step waits for GPUs that other steps hold: to share them, pass "
+                "--overlap\n"
+            );
         }
         lock(0, F_OFD_SETLK, F_UNLCK);
         return cards;
@@ -71,9 +78,14 @@ public:
     void keep_across_exec() const { ::fcntl(file_.get(), F_SETFD, 0); }
 
 private:
-    /// Ends when enough earlier steps have ended, because `wanted` is at most `total`.
+    /// Ends when enough earlier steps have ended, because `wanted` is at most `total`. It prints
+    /// `notice` once if it has to wait.
     std::vector<std::int64_t> collect(
-        const Environment& env, std::int64_t first_byte, std::int64_t wanted, std::int64_t total
+        const Environment& env,
+        std::int64_t first_byte,
+        std::int64_t wanted,
+        std::int64_t total,
+        std::string notice = ""
     ) const {
         std::vector<std::int64_t> held;
         while (true) {
@@ -87,6 +99,7 @@ private:
                 std::ranges::sort(held);
                 return held;
             }
+            env.err(std::exchange(notice, ""));
             env.sleep(kFreeCorePollInterval);
         }
     }
