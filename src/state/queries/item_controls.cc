@@ -7,9 +7,6 @@
 namespace nl::state {
 namespace {
 
-/// An item returns to the queue about 20 times for each faulty node before its job gives up.
-constexpr int kRequeuedAttemptsMax = 200;
-
 /// A node starts the command again after a reboot, in the same allocation. A start that a fault of
 /// the node has ended did not reach the command.
 std::int64_t count_command_starts(const AllocView& alloc) {
@@ -24,11 +21,31 @@ std::int64_t count_command_starts(const AllocView& alloc) {
     return std::max<std::int64_t>(out, 0);
 }
 
+/// An attempt that went back to the queue has no record and no successor, but it may have run
+/// before a reboot.
+std::int64_t count_requeued_starts(const Snapshot& snapshot, const AllocView& alloc) {
+    const model::Job& job = alloc.job();
+    const model::JobSummary* summary = snapshot.job_summary(job.namespace_, job.id);
+    const auto has_lost = [](const auto& group) { return group.second.lost > 0; };
+    // Such attempts count as lost, so most arrays need no search.
+    if (summary == nullptr || std::ranges::none_of(summary->summary, has_lost)) {
+        return 0;
+    }
+    std::int64_t out = 0;
+    for (const AllocView other : snapshot.allocs_of_job(job.namespace_, job.id)) {
+        if (was_requeued(other) && other.name_index() == alloc.name_index() &&
+            other.job().create_index == job.create_index) {
+            out += count_command_starts(other);
+        }
+    }
+    return out;
+}
+
 }  // namespace
 
 std::int64_t count_earlier_attempts(const Snapshot& snapshot, const AllocView& alloc) {
     const model::Job& job = alloc.job();
-    std::int64_t out = 0;
+    std::int64_t out = count_requeued_starts(snapshot, alloc);
     for (std::uint64_t version = 0; version <= job.version; ++version) {
         const ItemByJob::Key first{
             pair_hash(job.namespace_, job.id),
@@ -46,16 +63,6 @@ std::int64_t count_earlier_attempts(const Snapshot& snapshot, const AllocView& a
             const auto attempt = snapshot.alloc(record.alloc_id);
             out += attempt ? std::max<std::int64_t>(count_command_starts(*attempt), 1) : 1;
         }
-    }
-    // An attempt that went back to the queue has no record, but it may have run before a reboot.
-    Uuid previous = alloc.details().previous_allocation;
-    for (int i = 0; i < kRequeuedAttemptsMax && !previous.is_nil(); ++i) {
-        const auto attempt = snapshot.alloc(previous);
-        if (!attempt) {
-            break;
-        }
-        out += was_requeued(*attempt) ? count_command_starts(*attempt) : 0;
-        previous = attempt->details().previous_allocation;
     }
     return out;
 }
