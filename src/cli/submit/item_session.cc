@@ -19,12 +19,13 @@ namespace {
 constexpr std::int64_t kSessionLogBytes = 2000;
 /// The node gives a command 30 seconds after its session has ended.
 constexpr Duration kSessionEndTimeout = seconds(45);
-/// How often a session moves on from a node that lacks the job's directory.
+/// How often a session moves on from nodes that cannot prove to share the job's directory.
 constexpr int kSessionAttemptsMax = 20;
 
 struct SessionMode {
     bool wants_terminal{};
     bool outlasts_connection{};
+    int attempts_max{};
     std::function<void()> on_start{};
 };
 
@@ -71,7 +72,7 @@ Result<int> follow_session(
     ItemWatcher watcher(context, api, id, [&](const std::string& line) {
         context.env().err(line + "\n");
     });
-    for (int attempt = 1; attempt <= kSessionAttemptsMax; ++attempt) {
+    for (int attempt = 1; attempt <= mode.attempts_max; ++attempt) {
         NL_TRY(const std::string alloc, wait_for_session_task(api, watcher, id));
         if (alloc.empty()) {
             break;
@@ -90,7 +91,7 @@ Result<int> follow_session(
                 id
             );
         }
-        if (attempt < kSessionAttemptsMax && link.can_start_again()) {
+        if (attempt < mode.attempts_max && link.can_start_again()) {
             continue;
         }
         NL_TRY(const bool has_ended, wait_for_session_end(context, watcher));
@@ -155,6 +156,8 @@ Result<int> run_item_session(
     const std::function<void(std::int64_t)>& on_start
 ) {
     const bool outlasts_connection = request.outlasts_session;
+    // Without a declared directory, a node that lacks it is unlikely to get it later.
+    const int attempts_max = request.proof.empty() ? 1 : kSessionAttemptsMax;
     const Value job = request.job;
     const std::string id = Doc(job)["ID"].text();
     StopOnInterrupt interrupt(true);
@@ -176,8 +179,9 @@ Result<int> run_item_session(
             on_start(reply.number);
         }
     };
-    const Result<int> code =
-        follow_session(context, api, job, {wants_terminal, outlasts_connection, announce});
+    const Result<int> code = follow_session(
+        context, api, job, {wants_terminal, outlasts_connection, attempts_max, announce}
+    );
     if (code) {
         return code;
     }

@@ -127,21 +127,25 @@ Result<void> SessionLink::follow_to_end() {
 
 Result<void> SessionLink::follow_logs() {
     const Environment& env = context_->env();
-    LogRelay relay(
-        *context_,
-        api_->settings(),
-        alloc_,
-        "run",
-        skipping_sink(received_[0], env.out),
-        skipping_sink(received_[1], env.err)
-    );
+    std::optional<LogRelay> relay;
     const std::string renewal = fmt::format("[\"{}\",\"renew\"]", model::kAttachCommand);
     WallTime renewed = env.now();
     Wait wait(env, nullptr, {.timeout = kLastingOutageMax, .interval = seconds(1)});
     while (wait.next_round()) {
         const Result<Value> alloc = api_->probe({"allocation", alloc_});
+        // While the local agent is down, its socket is gone, and the relay would choose its port.
+        if (alloc && !relay) {
+            relay.emplace(
+                *context_,
+                api_->settings(),
+                alloc_,
+                "run",
+                skipping_sink(received_[0], env.out),
+                skipping_sink(received_[1], env.err)
+            );
+        }
         if (alloc && has_allocation_ended(*alloc)) {
-            NL_TRY_VOID_OR(relay.finish(), "cannot read the command's output");
+            NL_TRY_VOID_OR(relay->finish(), "cannot read the command's output");
             return {};
         }
         if (alloc && env.now() - renewed >= kSessionRenewalInterval &&
