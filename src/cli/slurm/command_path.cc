@@ -6,6 +6,7 @@
 #include "slurm/options.h"
 
 #include <pwd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -15,6 +16,21 @@
 namespace nl::cli {
 namespace {
 
+/// Whoever can replace a directory in the job's PATH chooses what the job runs.
+bool can_others_replace(std::filesystem::path directory) {
+    for (; directory.has_relative_path(); directory = directory.parent_path()) {
+        struct stat found{};
+        const bool is_trusted = ::lstat(directory.c_str(), &found) == 0 &&
+                                (found.st_uid == 0 || found.st_uid == ::geteuid());
+        const bool is_open =
+            (found.st_mode & (S_IWGRP | S_IWOTH)) != 0 && (found.st_mode & S_ISVTX) == 0;
+        if (!is_trusted || is_open) {
+            return true;
+        }
+    }
+    return false;
+}
+
 Result<std::string> directory_for_links(const StringMap& environment, const std::string& proof) {
     const passwd* account = ::getpwuid(::geteuid());  // NOLINT(concurrency-mt-unsafe)
     const std::string home = environment.contains("HOME") ? environment.at("HOME")
@@ -22,7 +38,10 @@ Result<std::string> directory_for_links(const StringMap& environment, const std:
                                                           : "";
     // Other nodes are known to see only the file system that has the proof.
     if (!proof.empty() && !proof.starts_with(home + "/")) {
-        return directory_of_proofs(proof);
+        const std::string shared = directory_of_proofs(proof);
+        if (make_private_directories(shared) && !can_others_replace(shared)) {
+            return shared;
+        }
     }
     if (!home.starts_with('/') || home.contains(':')) {
         return failure("HOME is not an absolute path without a colon");

@@ -379,6 +379,8 @@ Result<int> run_sbatch(Context& context, const slurm::Options& typed) {
         .mode = lower_case(options.text("open-mode", "truncate"))
     };
     here.runs_once = options.has("no-requeue");
+    const std::string wrapped(strings::trim(options.text("wrap")));
+    here.wrapped_program = wrapped.substr(0, wrapped.find_first_of(" \t\n;"));
     NL_TRY(Api* const api, context.api());
     io::UniqueFd singletons = lock_singletons(context, request);
     NL_TRY(HereRequest prepared, prepare_slurm_job(context, *api, request, std::move(here)));

@@ -11,6 +11,7 @@
 #include <grp.h>
 #include <linux/capability.h>
 #include <linux/keyctl.h>
+#include <linux/magic.h>
 #include <sched.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -143,20 +144,33 @@ bool is_working_directory_empty() {
     return entries <= kEntriesOfEmptyDirectory;
 }
 
+/// A later copy has the proof too, and a mount below the proof's directory may hide the
+/// submitter's. Inode numbers show both, except with FUSE, where a client such as sshfs makes up
+/// its own.
+bool is_submitted_directory(std::uint64_t inode, const io::FileSystemIdentity& submitted) {
+    struct stat proof{};
+    struct stat directory{};
+    if (stat(setting(kProof), &proof) != 0 || stat(".", &directory) != 0) {
+        return false;
+    }
+    const bool has_fuse = submitted.type == FUSE_SUPER_MAGIC ||
+                          io::FileSystemIdentity::at(".").type == FUSE_SUPER_MAGIC;
+    return directory.st_ino == inode || (has_fuse && directory.st_dev == proof.st_dev);
+}
+
 /// If the node's mounts are the cause of a failure, writes the reason to `fault_pipe`.
 void enter_directory(int fault_pipe) {
     const char* directory = setting(kDirectory);
     const char* identity = setting(kDirectoryIdentity);
     const bool is_origin = *setting(kIsOrigin) != '\0';
     const bool needs_proof = !is_origin && has_setting(kProof);
+    const char* recorded = std::strstr(identity, " on ");
+    const auto file_system = io::FileSystemIdentity::parse(recorded != nullptr ? recorded + 4 : "");
     const auto lacks_file_system = [&] {
         if (needs_proof) {
             return access(setting(kProof), F_OK) != 0;
         }
-        const char* recorded = std::strstr(identity, " on ");
-        return recorded != nullptr
-                   ? !io::FileSystemIdentity::parse(recorded + 4).holds(directory, is_origin)
-                   : !is_origin;
+        return recorded != nullptr ? !file_system.holds(directory, is_origin) : !is_origin;
     };
     const auto refuse = [&](const char* action, const char* reason, bool is_fault) {
         if (is_fault) {
@@ -174,14 +188,13 @@ void enter_directory(int fault_pipe) {
     if (submitted.size() != 2) {
         return;
     }
-    const auto found = io::DirectoryIdentity::of(".");
     if (needs_proof) {
-        // A copy has the proof too, and a mount below the proof's directory may hide the real one.
-        if (lacks_file_system() || found.inode != submitted[0]) {
+        if (!is_submitted_directory(submitted[0], file_system)) {
             refuse("use", "it is not the directory of the submitter's machine", true);
         }
         return;
     }
+    const auto found = io::DirectoryIdentity::of(".");
     if (!is_origin && !found.matches({submitted[0], submitted[1]})) {
         refuse("use", "it is not shared with the submitter's machine", lacks_file_system());
     }

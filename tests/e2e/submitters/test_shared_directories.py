@@ -76,8 +76,20 @@ def test_a_job_that_stays_on_its_machine_says_why(lab):
         wait_for_lines(lab, f"squeue -h -j {done.stdout.strip()} -o %r", reason)
         queue = lab.sh("two", "nomad-lite queue jobs").stdout
         assert f"user settings {remedy}" in queue and "/opt/conda" not in queue and HOMES not in queue
+    assert "/opt/conda/python keeps the job" in lab.sh("one", "sbatch --mem=50M --wrap '/opt/conda/python fit.py'").stderr
     lab.cli("user", "settings", "-installed", "/opt/conda")
     assert lab.sh("one", "CONDA_PREFIX=/opt/conda srun hostname").stdout == "gpu2\n"
+
+
+def test_srun_does_not_wait_for_an_undeclared_directory(lab):
+    lab.cli("user", "settings", "-shared", "")
+    assert "not shared with the submitter's machine" in lab.sh("two", "srun -w gpu2 true", code=1).stderr
+
+
+def test_no_other_member_can_replace_the_links_in_a_jobs_path(lab):
+    for mode, parent in (("1777", f"{HOMES}/1777/.nomad-lite-"), ("777", f"{HOMES}/one/.cache/")):
+        lab.run("mkdir", "-m", mode, f"{HOMES}/{mode}")
+        assert lab.sh("one", f"cd ../{mode}; PATH=/usr/bin /usr/local/bin/srun -x gpu2 printenv PATH").stdout.startswith(parent)
 
 
 def test_only_an_administrator_declares_valid_settings(lab):
@@ -109,12 +121,19 @@ def test_srun_takes_its_job_along_when_its_reader_leaves(lab):
 
 
 def test_a_reboot_counts_as_a_restart_unless_the_job_forbids_one(lab, pair):
+    second = pair[1]
     script = "#!/bin/sh\necho ${SLURM_RESTART_COUNT:-first} >> starts-$SLURM_JOB_ID\nexec sleep 1000\n"
-    again, once = (sbatch(lab, f"-w gpu2 --mem=50M {flag}", given=script) for flag in ("", "--no-requeue"))
+    late, once = (sbatch(lab, f"-w gpu2 --mem=50M {flag}", given=script) for flag in ("", "--no-requeue"))
     until("both starts", lambda: len(list((lab.homes / "one").glob("starts-*"))) == 2)
-    pair[1].power_cycle()
-    pair[1].run("mount", "--bind", lab.homes / "one", f"{HOMES}/one")
-    pair[1].run("systemctl", "restart", "nomad-lite")
-    until("the second start", lambda: (lab.homes / f"one/starts-{again}").read_text() == "first\n1\n")
+    second.power_cycle()
+    second.run("systemctl", "restart", "nomad-lite")
     wait_for_lines(lab, f"sacct -nXP -j {once} -o State", "NODE_FAIL")
+    wait_for_lines(lab, f"squeue -h -j {late} -o %r", "NodeLacksDirectoryOrAccount")
+    starts = lab.homes / f"one/starts-{late}"
+    second.run("mount", "--bind", lab.homes / "one", f"{HOMES}/one")
+    until("the start after the late mount", lambda: starts.read_text() == "first\n1\n")
+    second.power_cycle()
+    second.run("mount", "--bind", lab.homes / "one", f"{HOMES}/one")
+    second.run("systemctl", "restart", "nomad-lite")
+    until("the start after the second reboot", lambda: starts.read_text() == "first\n1\n2\n")
     assert (lab.homes / f"one/starts-{once}").read_text() == "first\n"
