@@ -192,6 +192,9 @@ void add_predecessors(const Context& context, Value& job) {
     }
 }
 
+constexpr const char* kFailureLimitIsUnknown =
+    "-max-failures needs this release on the servers, and then `cluster upgrade -finalize`";
+
 /// Older servers would store the limit of an isolated job, and ignore it.
 Result<void> check_failure_limit_is_known(Api& api, const model::Submission& submission) {
     if (submission.max_failures == 0) {
@@ -202,9 +205,7 @@ Result<void> check_failure_limit_is_known(Api& api, const model::Submission& sub
     );
     if (!upgrade.is_null() &&
         Doc(upgrade)["FeatureLevel"].integer() < agent::feature_levels().array_repairs) {
-        return failure(
-            "-max-failures needs this release on the servers, and then `cluster upgrade -finalize`"
-        );
+        return failure("{}", kFailureLimitIsUnknown);
     }
     return {};
 }
@@ -275,9 +276,15 @@ Result<int> register_submitted_job(
     if (context.on("wait") && is_here) {
         interrupt.emplace();
     }
+    const Result<Value> response = api.put({"jobs"}, {}, std::move(request));
+    // A member may not read the feature level, and older servers name only the key that they
+    // refuse.
+    if (!response && response.error().message.contains(model::kMaxFailuresMeta)) {
+        return failure("{}", kFailureLimitIsUnknown);
+    }
     NL_TRY_OR(
         const model::JobRegisterResponse reply,
-        decode_response<model::JobRegisterResponse>(api.put({"jobs"}, {}, std::move(request))),
+        decode_response<model::JobRegisterResponse>(response),
         "Error submitting job"
     );
     if (interrupt) {
