@@ -1,10 +1,12 @@
 """Arrays that the last release has started finish after an upgrade, and after its rollback."""
+import shutil
+
 import pytest
 from harness import BINARY, earlier_release, until
 from team import needs_machines, team_machines
 
-OLD = earlier_release("5a2fdca")
-pytestmark = [needs_machines, pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY does not name 5a2fdca")]
+OLD = earlier_release("eb4769b")
+pytestmark = [needs_machines, pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY does not name eb4769b")]
 ITEMS = 9
 # The test decides when each item ends. Every third item prints nothing.
 ITEM = """echo $1 >> /var/lib/array/starts
@@ -68,3 +70,27 @@ def test_each_item_runs_once(mode, last_step):
         assert array.starts() == list(range(ITEMS))
         logs = array.cli(f"job logs {array.job}")
         assert [number for number in range(ITEMS) if f"output of {number}" in logs] == [number for number in range(ITEMS) if number % 3]
+
+
+@pytest.mark.parametrize("is_upgraded", [False, True], ids=["old-servers", "not-final"])
+def test_the_new_commands_before_the_upgrade_is_final(is_upgraded):
+    with team_machines(install=False) as (machine,):
+        machine.run(OLD, "install", "-users", "lab")
+        machine.wait_for_team()
+        array = Array(machine, "member")
+        array.end_items(2)
+        if is_upgraded:
+            machine.run(BINARY, "cluster", "upgrade")
+        shutil.copy(BINARY, array.work / "new")
+
+        def new(line, user="one", code=0):
+            return machine.sh(user, f"cd /var/lib/array/inputs; ../new job {line}", code=code)
+        assert new(f"logs -item 1 {array.job}").stdout == "output of 1\n"
+        for user, flag in (("one", "-here"), ("root", "-driver=raw_exec")):
+            assert "upgrade" in new(f"submit {flag} -max-failures 1 -each '*' false", user, code=1).stderr
+        assert "The array pauses" in new(f"submit -memory 40M -resume {array.job}").stderr
+        for number in range(ITEMS):
+            (array.work / f"end.{number}").touch()
+        assert f"{ITEMS} of {ITEMS} items succeeded" in new(f"wait {array.job}").stderr
+        assert array.starts() == list(range(ITEMS))
+        assert array.job in new("runs").stdout
