@@ -135,7 +135,7 @@ class History:
                 self.check(action)
                 self.end_an_item(fails=self.draw.random() < 0.5)
                 self.check(f"{action} and the end of an item")
-            assert self.problems == []
+            assert not self.problems, "; ".join(self.problems)
             self.finish()
         finally:
             write(self.directory, {"go": ""})
