@@ -141,7 +141,7 @@ echo "installed, started, reloaded, restarted, upgraded, removed and installed a
 
 def commands(page, first, last):
     """Returns the page's indented commands, from the one that starts with `first` to the one that starts with `last`."""
-    text = re.sub(r"^    ", "", (ROOT / page).read_text(), flags=re.M)
+    text = re.sub(r"^    (\$ )?", "", (ROOT / page).read_text(), flags=re.M)
     found = re.search(rf"^{re.escape(first)}.*?^{re.escape(last)}[^\n]*$", text, re.M | re.S)
     assert found, f"{page} has no commands from {first} to {last}"
     return found[0]
@@ -188,7 +188,7 @@ def make_root(package):
     assert "--no-pager" in following
     check.write_text(CHECK % {"following": following, "install": block_of("installing.md", "sudo ./nomad-lite install")})
     install = re.search(r"sudo build/release.*", (ROOT / "README.md").read_text())[0]
-    (tree / "root/readme").write_text(README % {"readme": install + "\n" + commands("README.md", "nomad-lite job submit", "nomad-lite deploy")})
+    (tree / "root/readme").write_text(README % {"readme": install + "\n" + commands("README.md", "mkdir site", "nomad-lite deploy")})
     check.chmod(0o755)
     (tree / "etc/systemd/system/check.service").write_text(UNIT)
     run("systemctl", "enable", "check.service", root=tree)

@@ -259,7 +259,7 @@ exec 8< <(PATH=$PWD/tools:$PATH exec ./run)
 script=$!
 grep -m 1 'Press Ctrl-C' <&8
 """,
-        "after": """file=$(nomad-lite job submit -print true)
+        "after": """cd ../site; file=$(nomad-lite job submit -print true)
 apt-get install curl
 url=$(nomad-lite deploy 2> /dev/null); page=$(curl -sf $url); kill $script; cat <&8; curl -s $url && exit 1; echo $page
 grep -q 'driver *= "exec"' <<< $file
@@ -375,7 +375,8 @@ until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 10.0; do sleep 0.1;
 # What the commands print, among other things.
 WANTED = {
     "README.md": [r"A static site \(index.html\). Wrote site.nomad.hcl: you can edit it", r"site, version 0: 1 of 1 healthy after",
-                  r"\nhttp://10.0.0.5:\d+/\n", r"Hello\n$"],
+                  r"\nhttp://10.0.0.5:\d+/\n", r"\nweb +running +1/1 +\(static\) +0 .* http://10.0.0.5:\d+/\n",
+                  r"\ngreeting  Hello from hello on ", "\n100 1.txt\n200 2.txt\n300 3.txt\n", r"Hello\n$"],
     "docs/tutorials/installing.md": [r"https://\S+\?ott=", "configuration reloaded", r"\nStatus += ready"],
     "docs/reference/installation.md": ['Good "file" signature for nomad-lite', "nomad-lite-linux-amd64: OK"],
     "docs/guides/node-secrets.md": ["old secret: Permission denied", "start 2\n"],
