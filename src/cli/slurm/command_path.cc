@@ -16,7 +16,7 @@
 namespace nl::cli {
 namespace {
 
-/// Whoever can replace a directory in the job's PATH chooses what the job runs.
+/// A user who can replace a directory in the job's PATH chooses what the job runs.
 bool can_others_replace(std::filesystem::path directory) {
     for (; directory.has_relative_path(); directory = directory.parent_path()) {
         struct stat found{};
