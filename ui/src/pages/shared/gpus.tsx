@@ -52,7 +52,7 @@ const COLUMNS: Column<Card>[] = [
     ),
   },
   { id: 'node', title: 'Node', width: '14%', cell: (one) => <NodeLink id={one.NodeID} name={one.NodeName} /> },
-  { id: 'holder', title: 'Held by', cell: (one) => <Holders card={one} /> },
+  { id: 'holder', title: 'Holder', cell: (one) => <Holders card={one} /> },
   {
     id: 'limit',
     title: 'Time limit',
