@@ -148,7 +148,9 @@ void set_slurm_limits(
     if (placement.cpus > 1) {
         here.limits.cpus = placement.cpus;
     }
-    here.limits.memory_mb = placement.memory_mb;
+    // Slurm takes any size, but no task can have less than this.
+    constexpr std::int64_t kJobMemoryMbMin = 10;
+    here.limits.memory_mb = std::max(placement.memory_mb, kJobMemoryMbMin);
     if (placement.gpu_count() > 0) {
         here.limits.gpus = placement.gpu_count();
     }

@@ -150,6 +150,11 @@ def test_salloc_runs_its_command_in_a_job_whose_steps_are_numbered(lab):
     assert done.stdout == "0\n1\n" and "Granted job allocation" in done.stderr
 
 
+def test_less_memory_than_any_task_can_have_is_raised(lab):
+    lab.sh("one", "sbatch --wait --mem=1 -o out --wrap 'echo $NOMAD_MEMORY_LIMIT'")
+    assert read(lab, "out") == "10\n"
+
+
 def test_what_cannot_run_is_refused_by_name_and_not_queued(lab):
     before = len(lab.get("/v1/jobs?namespace=*"))
     for flags, part in {"-N2": "gang", "--memry=1G": "--memry", "--mem=900T": "--mem", "-c 9999": "9999 cores", "-G3": "3 GPUs", "-D missing": "missing",
