@@ -90,6 +90,8 @@ test('10,000 items stay searchable, and the page follows them across a restart o
   await expect
     .poll(() => table.getByRole('row').allInnerTexts())
     .toEqual([expect.anything(), expect.stringContaining('exit code 18')]);
+  // The header would cover a part of the job's buttons, which counts as too small a target.
+  await page.evaluate(() => scrollTo(0, 0));
   await check();
   await agent.cli('job', 'stop', '-detach', job);
 });

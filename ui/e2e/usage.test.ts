@@ -119,7 +119,8 @@ test("a member's link signs in once, and their pages offer only to cancel and re
   const line = 'test {} = quick || test -e again || exec sleep 1000';
   const job = await until('the cluster to accept submissions', () => agent.submit(['quick', 'slow'], line));
   const { page, check } = await visit(`${agent.url}/ui/settings/tokens`);
-  // The agent would reject the made-up token.
+  // The agent would reject the made-up token, and a shared worker's requests cannot be intercepted.
+  await page.addInitScript(() => Reflect.deleteProperty(globalThis, 'SharedWorker'));
   const allowed = memberRoutes();
   await page.route('**/v1/**', (route) => {
     const request = route.request();
