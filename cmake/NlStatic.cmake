@@ -23,6 +23,8 @@ function(nl_link_statically name dynamic)
   target_link_options(${name} PRIVATE -static-pie -Wl,--gc-sections,-z,relro,-z,now --sysroot=${nl_static}/root -B${libraries} -L${libraries} ${wrapped})
   # The relocation table is read at every start, and packing saves 2 MB. The arm64 linker cannot pack it.
   target_link_options(${name} PRIVATE $<$<STREQUAL:${NL_ARCHITECTURE},amd64>:LINKER:-z,pack-relative-relocs>)
+  # Hundreds of static initializers run at every start. Next to each other, they need fewer page faults. GNU ld groups them by default.
+  target_link_options(${name} PRIVATE $<$<BOOL:${NL_MOLD}>:LINKER:-z,keep-text-section-prefix>)
   # Link the archive files, because the targets would add shared libraries.
   list(TRANSFORM ARGN REPLACE ".+" "$<TARGET_FILE:\\0>" OUTPUT_VARIABLE files)
   target_link_libraries(${name} PRIVATE -Wl,--start-group ${files} -Wl,@${nl_static}/archives.rsp -Wl,--end-group -latomic)
