@@ -403,9 +403,12 @@ int signal_session(pid_t session, int signal) {
         if (pid <= 0) {
             continue;
         }
-        processes.emplace_back(pid, getsid(pid));
-        if (processes.back().second == pid && parent_of(pid) == session) {
-            sessions.insert(pid);
+        const pid_t own = getsid(pid);
+        processes.emplace_back(pid, own);
+        // crun 1.8 starts the command's session in an intermediate process, which then exits.
+        const bool lost_its_leader = own > 0 && getsid(own) < 0 && getsid(session) == session;
+        if ((own == pid || lost_its_leader) && parent_of(pid) == session) {
+            sessions.insert(own);
         }
     }
     int reached = 0;
