@@ -1,5 +1,6 @@
 #include "drivers/builtin/oci_driver.h"
 
+#include "base/strings.h"
 #include "drivers/config.h"
 #include "drivers/files/scratch_file.h"
 #include "drivers/oci/capabilities.h"
@@ -152,6 +153,14 @@ Result<void> wait_for_status(
         ::close(fd);
     }
     return result;
+}
+
+/// Returns the runtime with which this shim created its container, or "" if that is unknown.
+std::string runtime_of_shim(int pid) {
+    constexpr std::size_t kRuntimeArgument = 2;
+    const std::string line = io::read_file(fmt::format("/proc/{}/cmdline", pid)).value_or("");
+    const auto arguments = strings::split(line, std::string_view("\0", 1));
+    return arguments.size() > kRuntimeArgument ? std::string(arguments[kRuntimeArgument]) : "";
 }
 
 /// Lets a file that the job brought be executed, wherever in its own folders it lies.
@@ -517,7 +526,11 @@ Result<std::unique_ptr<client::ExecProcess>> OciDriver::exec(
 ) {
     NL_TRY(const int pid, first_process(id));
     static_cast<void>(pid);
-    NL_TRY(const std::string runtime_path, runtime());
+    // The node may have changed its runtime since, and runtimes cannot read each other's state.
+    std::string runtime_path = runtime_of_shim(tasks().pid_of(id));
+    if (!io::is_executable_file(runtime_path)) {
+        NL_TRY(runtime_path, runtime());
+    }
     const std::string folder = bundle(id);
     NL_TRY(const Value::Map process, process_beside(folder, spec));
     std::string file;
