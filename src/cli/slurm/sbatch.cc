@@ -150,7 +150,9 @@ void set_slurm_limits(
     }
     // Slurm takes any size, but no task can have less than this.
     constexpr std::int64_t kJobMemoryMbMin = 10;
-    here.limits.memory_mb = std::max(placement.memory_mb, kJobMemoryMbMin);
+    if (placement.memory_mb) {
+        here.limits.memory_mb = std::max(*placement.memory_mb, kJobMemoryMbMin);
+    }
     if (placement.gpu_count() > 0) {
         here.limits.gpus = placement.gpu_count();
     }
