@@ -16,6 +16,8 @@ struct DoctorReport {
     /// What was checked, and what could not be, each with the reason.
     std::vector<std::string> checked;
     std::vector<std::string> skipped;
+    /// Advice for a machine that works as it is. May be empty.
+    std::string tip;
 };
 
 void check_cluster(Context& context, const agent::Config& config, DoctorReport& report);

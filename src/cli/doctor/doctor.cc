@@ -72,6 +72,22 @@ void check_this_machine(const drivers::MachineCheckOptions& options, DoctorRepor
     }
 }
 
+/// Returns advice on a faster runtime, or "". It is not a warning, because runc works.
+std::string runtime_tip(const agent::Config& config, const drivers::MachineCheckOptions& options) {
+    const auto exec = config.plugin.find("exec");
+    const bool is_chosen = exec != config.plugin.end() && exec->second.config.contains("runtime");
+    const bool is_ignored = std::ranges::count(options.ignored, "oci-runtime") > 0;
+    if (!options.runs_tasks || is_chosen || is_ignored || !drivers::would_gain_from_crun()) {
+        return "";
+    }
+    const std::string command = drivers::crun_install_command();
+    return fmt::format(
+        "\nTip: crun 1.8 or later starts exec tasks with about half the CPU time of runc. Once it "
+        "is installed, new tasks use it.{}",
+        command.empty() ? "" : "\n    " + command
+    );
+}
+
 void check_certificate_file(
     const std::string& path, bool is_managed, WallTime now, DoctorReport& report
 ) {
@@ -138,6 +154,7 @@ Result<void> diagnose(Context& context, DoctorReport& report) {
     }
     NL_TRY(const auto options, machine_check_options(config));
     check_this_machine(options, report);
+    report.tip = runtime_tip(config, options);
     check_certificate_files(config, context.env().now(), report);
     const std::string data_dir = config.data_dir.value_or(root + install::kInstalledData);
     check_kept_files(config, data_dir, report);
@@ -200,6 +217,9 @@ Result<int> run_doctor(Context& context) {
         }
         context.ui().line(report.problems.empty() ? "\nNo problems found." : "");
         print_problems(context.ui(), report.problems);
+        if (!report.tip.empty()) {
+            context.ui().line(report.tip);
+        }
     }
     return std::ranges::any_of(report.problems, &model::NodeProblem::is_error) ? 1 : 0;
 }
@@ -210,6 +230,10 @@ void print_machine_problems(const Context& context, const agent::Config& config)
     DoctorReport report;
     if (const auto options = machine_check_options(config)) {
         check_this_machine(*options, report);
+        report.tip = runtime_tip(config, *options);
+    }
+    if (!report.tip.empty()) {
+        context.ui().line(report.tip + "\n");
     }
     if (!report.problems.empty()) {
         context.ui().line(

@@ -88,12 +88,39 @@ void check_cgroups(MachineProblems& out) {
     }
 }
 
-void check_engines(MachineProblems& out) {
-    if (io::find_program("runc").empty() && io::find_program("crun").empty()) {
+/// With cgroups v1, the exec driver uses crun only if runc is missing.
+bool prefers_crun() {
+    return io::exists(fmt::format("{}/cgroup.controllers", kCgroupMount));
+}
+
+/// crun starts no container if cgroups v1 and v2 both have controllers.
+bool has_hybrid_controllers() {
+    const auto listed = io::read_file(fmt::format("{}/unified/cgroup.controllers", kCgroupMount));
+    return listed && !strings::trim(*listed).empty();
+}
+
+void check_oci_runtime(MachineProblems& out) {
+    if (!io::find_program("runc").empty()) {
+        return;
+    }
+    if (io::find_program("crun").empty()) {
         out.push_back(
-            {"oci-runtime", "The exec driver needs runc or crun.", package_install_command("runc")}
+            {"oci-runtime",
+             "The exec driver needs runc or crun.",
+             prefers_crun() ? crun_install_command() : package_install_command("runc")}
+        );
+    } else if (has_hybrid_controllers()) {
+        out.push_back(
+            {"oci-runtime",
+             "The exec driver needs runc, because crun does not support this machine's mix of "
+             "cgroups v1 and v2.",
+             package_install_command("runc")}
         );
     }
+}
+
+void check_engines(MachineProblems& out) {
+    check_oci_runtime(out);
     if (io::exists("/snap/bin/docker") && io::find_program("dockerd").empty()) {
         out.push_back(
             {"docker-snap",
@@ -299,6 +326,19 @@ MachineProblems check_machine(const MachineCheckOptions& options) {
         check_resolver(out);
     }
     return without_ignored(std::move(out), options);
+}
+
+bool would_gain_from_crun() {
+    return prefers_crun() && io::find_program("crun").empty() && !io::find_program("runc").empty();
+}
+
+std::string crun_install_command() {
+    if (io::find_program("apt-get").empty()) {
+        return package_install_command("crun");
+    }
+    // Ubuntu 22.04 has crun 0.17. The exec driver's tests pass with 1.8, and fail with 0.16.
+    const char* const fallback = io::find_program("runc").empty() ? " | runc" : "";
+    return fmt::format("sudo apt-get satisfy 'crun (>= 1.8){}'", fallback);
 }
 
 std::string package_install_command(std::string_view package) {

@@ -43,6 +43,12 @@ std::vector<model::NodeProblem> check_volume_disks(const MachineCheckOptions& op
 /// Runs all other checks. This blocks on the firewall tools, which require root.
 std::vector<model::NodeProblem> check_machine(const MachineCheckOptions& options);
 
+/// Returns true if the exec driver uses runc here, and would use crun if that were installed.
+bool would_gain_from_crun();
+
+/// Returns the command that installs a recent crun, or "".
+std::string crun_install_command();
+
 /// Returns the command that installs a package with this machine's package manager, or "".
 std::string package_install_command(std::string_view package);
 
