@@ -24,9 +24,11 @@ def deb(root: Path, version: str, architecture: str, out: Path) -> Path:
     for name in SCRIPTS:
         shutil.copy(ROOT / "packaging" / name, control)
         (control / name).chmod(0o755)
+    # crun is faster, but does not run with every cgroup layout. apt would also install it during an upgrade if it were recommended, and
+    # that would change the node's runtime. `install` and `doctor` advise it where it works.
     fields = {"Package": "nomad-lite", "Version": version, "Architecture": architecture, "Maintainer": "the nomad-lite developers <nomad-lite@localhost>",
               "Installed-Size": kilobytes, "Depends": "runc | crun", "Recommends": "ca-certificates, passwd, iproute2, nftables, iptables, containernetworking-plugins",
-              "Suggests": "restic", "Section": "admin", "Priority": "optional", "Description": "\n ".join((SUMMARY, *DESCRIPTION))}
+              "Suggests": "crun, restic", "Section": "admin", "Priority": "optional", "Description": "\n ".join((SUMMARY, *DESCRIPTION))}
     (control / "control").write_text("".join(f"{key}: {value}\n" for key, value in fields.items()))
     file = out / f"nomad-lite_{version}_{architecture}.deb"
     run("dpkg-deb", "--root-owner-group", "-Zgzip", "-z6", "--build", root, file)
@@ -48,7 +50,7 @@ def rpm(root: Path, version: str, architecture: str, out: Path) -> Path:
     spec = root.parent / "nomad-lite.spec"
     spec.write_text("\n".join([
         "Name: nomad-lite", f"Version: {version}", "Release: 1", f"Summary: {SUMMARY}", f"License: {license_expression()}", "AutoReqProv: no",
-        "Recommends: (runc or crun), ca-certificates, shadow-utils, iproute, nftables, iptables, containernetworking-plugins", "Suggests: restic",
+        "Recommends: (runc or crun), ca-certificates, shadow-utils, iproute, nftables, iptables, containernetworking-plugins", "Suggests: crun, restic",
         "%description", *DESCRIPTION, "%install", f"cp -a '{root}/.' %{{buildroot}}", "%files", *paths, *scripts]))
     macros = {"_topdir": root.parent / "rpm", "_rpmdir": out, "_build_name_fmt": "%%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm", "_buildhost": "localhost",
               "_binary_payload": "w6.gzdio", "_build_id_links": "none", "__os_install_post": "%{nil}", "use_source_date_epoch_as_buildtime": 1,
