@@ -191,7 +191,7 @@ PartitionName=all Nodes=node Default=YES State=UP
 class Nomad(System):
     """Nomad or nomad-lite."""
 
-    def __init__(self, program: str, folder: Path, mode: str, slots: int) -> None:
+    def __init__(self, program: str, folder: Path, mode: str, slots: int, node_config: str = "") -> None:
         super().__init__(folder, mode, slots)
         self.program, self.probes, self.local = program, 0, threading.local()
         node_slots = 20 * slots if mode in ("quota", "max_allocs", "port", "gpu") else slots
@@ -213,7 +213,8 @@ class Nomad(System):
   }}
 }}
 plugin "raw_exec" {{\n config {{\n enabled = true\n }}\n}}
-{gpus if mode == "gpu" else ""}""")
+{gpus if mode == "gpu" else ""}
+{node_config}""")
         require("the node", lambda: any(node["Status"] == "ready" for node in self.call("GET", "/v1/nodes")))
         if mode == "quota":
             limit = {"Region": "global", "RegionLimit": {"MemoryMB": slots * SLOT_MB + SERVICE_MB}}

@@ -2,12 +2,14 @@
 """Measures `job submit`, and the same work with Slurm, GNU parallel and HyperQueue. Needs root, and for the peers Debian's slurmctld, slurmd,
 slurm-client and parallel, and the Python package hyperqueue.
 
-usage: submit_bench.py PROGRAM [--systems here,member,raw_exec,exec,slurm,parallel,hyperqueue,xargs] [--sizes 100,10000] [--samples 5] [--disk]
+usage: submit_bench.py PROGRAM [--systems here,member,raw_exec,exec,runc,crun,slurm,parallel,hyperqueue,xargs] [--sizes 100,10000]
+                       [--samples 5] [--against PROGRAM] [--disk]
 
 PROGRAM is the path of nomad-lite. `raw_exec` runs it without isolation, like the peers, and `exec` with its default driver. Each sample gets
 a new server and a new node with the same number of slots, in private namespaces and on tmpfs, and prints one JSON line. Every item is `true`,
 unless --busy is given. `here` passes no limits, as the tutorial's users do, so it runs one item on each core. That is also the default
 number of slots of the others. `member` runs the same command as a member of a team, on an installed machine with one agent, TLS and ACLs.
+`runc` and `crun` are `exec` with the program of that name in PATH as its runtime. With several samples, the last lines have their medians.
 
 Fields:
   single_ms                 the median time of `job submit -wait true` or `srun true`
@@ -25,6 +27,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import statistics
 import subprocess
 import sys
@@ -35,7 +38,10 @@ from pathlib import Path
 from queue_bench import SLOT_MB, Json, Nomad, Slurm, now, require
 
 ADDRESS = "http://127.0.0.1:5000"
-SYSTEMS = ("here", "member", "raw_exec", "exec", "slurm", "parallel", "hyperqueue", "xargs")
+RUNTIMES = ("runc", "crun")
+PEERS = ("slurm", "parallel", "hyperqueue", "xargs")
+SYSTEMS = ("here", "member", "raw_exec", "exec", *RUNTIMES, *PEERS)
+HYBRID_CONTROLLERS = "/sys/fs/cgroup/unified/cgroup.controllers"
 # It ends once it has used 0.1 s of CPU time.
 BUSY = ["perl", "-MTime::HiRes=clock", "-e", "1 while clock() < 0.1"]
 # jemalloc returns unused pages at once, so that resident memory shows what is in use.
@@ -111,6 +117,15 @@ def measure_member(program: str, folder: Path, size: int, item: list[str]) -> Js
         return array_cost(size, *machine.login("one", f"cd inputs; nomad-lite job submit -here -wait -each '*' -- {shlex.join(item)} {{}}"))
 
 
+def select_runtime(name: str) -> str:
+    """Returns the node's configuration for this runtime."""
+    path = shutil.which(name) or sys.exit(f"submit_bench: {name} is not installed")
+    if name == "crun" and os.path.exists(HYBRID_CONTROLLERS):
+        # crun runs only if the v2 hierarchy next to those of v1 lists no controller. This mount is private to the sample.
+        subprocess.run(["mount", "--bind", "/dev/null", HYBRID_CONTROLLERS], check=True)
+    return f'plugin "exec" {{\n config {{\n runtime = "{path}"\n }}\n}}'
+
+
 def measure(options: argparse.Namespace, folder: Path, name: str, size: int) -> Json:
     inputs = folder / "inputs"
     inputs.mkdir()
@@ -140,9 +155,9 @@ def measure(options: argparse.Namespace, folder: Path, name: str, size: int) -> 
     else:
         if options.memory:
             os.environ["MALLOC_CONF"] = EAGER_ALLOCATOR
-        system = Nomad(options.program, folder, "dispatch", options.slots)
+        system = Nomad(options.program, folder, "dispatch", options.slots, select_runtime(name) if name in RUNTIMES else "")
         is_here = name == "here"
-        mode = ["-here"] if is_here else ["-driver", name, "-disk", "110", "-memory", str(SLOT_MB)]
+        mode = ["-here"] if is_here else ["-driver", "exec" if name in RUNTIMES else name, "-disk", "110", "-memory", str(SLOT_MB)]
         submit = [options.program, "job", "submit", "-address", ADDRESS, "-wait", *mode]
         single = [*submit, "true"]
         # Before that flag existed, memory alone limited the items.
@@ -161,6 +176,15 @@ def measure(options: argparse.Namespace, folder: Path, name: str, size: int) -> 
     return result
 
 
+def print_medians(samples: list[Json]) -> None:
+    series: dict[tuple[str, str, int], list[Json]] = {}
+    for sample in samples:
+        series.setdefault((sample["system"], sample["program"], sample["items"]), []).append(sample)
+    for rows in series.values():
+        medians = {key: value if isinstance(value, str) else round(statistics.median(row[key] for row in rows), 2) for key, value in rows[0].items()}
+        print(json.dumps({"median_of": len(rows), **medians}))
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", type=os.path.abspath)
@@ -168,23 +192,25 @@ def main() -> int:
     parser.add_argument("--sizes", default="100,10000")
     parser.add_argument("--rounds", type=int, default=20)
     parser.add_argument("--samples", type=int, default=1, help="how often the systems take turns")
+    parser.add_argument("--against", type=os.path.abspath, metavar="PROGRAM", help="another version of nomad-lite, which takes turns too")
     parser.add_argument("--busy", action="store_true", help="each item computes for 0.1 s")
     parser.add_argument("--environment", type=int, default=0, metavar="KB", help="add a variable of this size")
     parser.add_argument("--slots", type=int, default=len(os.sched_getaffinity(0)))
     parser.add_argument("--upload", type=float, default=0, metavar="MB", help="upload the inputs, which are random and have this size together")
     parser.add_argument("--disk", action="store_true", help="use the temporary directory instead of tmpfs")
     parser.add_argument("--memory", action="store_true", help="measure only bytes_per_record, whose allocator setting costs time")
-    parser.add_argument("--inside", nargs=3, help=argparse.SUPPRESS)
+    parser.add_argument("--inside", nargs=4, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.inside:
-        folder, name, size = options.inside
+        folder, name, size, options.program = options.inside
         subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
         if options.disk:
             folder = tempfile.mkdtemp(dir=folder)
         else:
             subprocess.run(["mount", "-t", "tmpfs", "bench", folder], check=True)
         result = measure(options, Path(folder), name, int(size))
-        print(json.dumps({"system": name, "items": int(size), **result, "load": round(os.getloadavg()[0], 1)}), flush=True)
+        program = "" if name in PEERS else options.program
+        print(json.dumps({"system": name, "program": program, "items": int(size), **result, "load": round(os.getloadavg()[0], 1)}), flush=True)
         # The node removes the cgroups of the last tasks.
         time.sleep(0.5)
         return 0
@@ -192,9 +218,18 @@ def main() -> int:
     if unknown := set(systems) - set(SYSTEMS):
         parser.error(f"unknown systems: {', '.join(sorted(unknown))}")
     private = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", sys.executable, *sys.argv]
+    turns = [(name, size, program) for name in systems for size in options.sizes.split(",")
+             for program in (options.program, None if name in PEERS else options.against) if program]
+    samples, code = [], 0
     with tempfile.TemporaryDirectory(prefix="submit-bench-") as folder:
-        return max(subprocess.run([*private, "--inside", folder, name, size], check=False).returncode
-                   for _ in range(options.samples) for name in systems for size in options.sizes.split(","))
+        for turn in turns * options.samples:
+            done = subprocess.run([*private, "--inside", folder, *turn], stdout=subprocess.PIPE, text=True, check=False)
+            print(done.stdout, end="", flush=True)
+            code = code or done.returncode
+            samples += [json.loads(line) for line in done.stdout.splitlines() if line.startswith("{")]
+    if options.samples > 1:
+        print_medians(samples)
+    return code
 
 
 if __name__ == "__main__":
