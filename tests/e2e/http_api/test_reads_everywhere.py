@@ -10,7 +10,7 @@ OF_THE_AGENT = re.compile(r"/(ui|health|api/cluster|v1/agent|v1/metrics|v1/kept-
 # These are not plain reads: they stream, open a session, or change state.
 NO_READ = re.compile(r"/v1/event/stream|/v1/client/fs/stream/|/v1/operator/snapshot|.*/(exec|action|gc|snapshot)$|/v1/client/allocation/.*/restart")
 # These measure something, so only their status and their fields can be compared.
-MEASURED = re.compile(r".*/(stats|usage)$|/v1/operator/autopilot/health|/v1/client/identity|/v1/overview")
+MEASURED = re.compile(r".*/(stats|usage)$|/v1/usage/(tasks|job/|node/)|/v1/operator/autopilot/health|/v1/client/identity|/v1/overview")
 NODE = "client {\n  enabled = true\n}\n" + RAW_EXEC
 
 
@@ -39,7 +39,8 @@ def populate(leader):
     return node, {
         "/v1/job/": "web", "/v1/service/": "web", "/v1/allocation/": alloc["ID"], "/v1/client/": alloc["ID"], "/v1/deployment/": deployment,
         "/v1/evaluation/": alloc["EvalID"], "/v1/namespace/": "default", "/v1/node/pool/": "default", "/v1/node/": node, "/v1/var/": "config",
-        "/v1/scaling/": api.get("/v1/scaling/policies")[0]["ID"], "/v1/volume/host/": volume, "/v1/volume/backup/": "data"}
+        "/v1/scaling/": api.get("/v1/scaling/policies")[0]["ID"], "/v1/volume/host/": volume, "/v1/volume/backup/": "data",
+        "/v1/usage/job/": "web", "/v1/usage/node/": node}
 
 
 def create_volume(api, node):
