@@ -220,7 +220,10 @@ def test_a_new_store_gets_the_old_images_and_loses_a_file(installation):
 
 def test_a_status_offers_nothing_while_the_store_is_absent(installation):
     it = installation
+    backups = it.machine.get("/v1/cluster/backup")["Backups"]
     name = it.add_volume()
+    # Unlike a mount, a directory can be taken away while the cluster's backup writes to it.
+    until("a backup that knows the volume", lambda: it.machine.get("/v1/cluster/backup")["Backups"][-1] > backups[-1])
     disk = it.store.rename(it.folder / "disk")
     it.store.mkdir()
     for words in (("volume", "status", name), ("cluster", "backup", "-status")):
