@@ -193,6 +193,7 @@ model::RunInfo run_head(const model::Run& run) {
     out.why = run.why;
     out.exit_code = exit_code_of(run.state);
     out.paused = run.paused;
+    out.cancelled = run.cancelled > 0;
     out.began = run.began.unix_ns;
     out.ended = run.ended.unix_ns;
     return out;

@@ -17,6 +17,7 @@
 #include "cli/submit/progress_bar.h"
 #include "cli/submit/result_collector.h"
 #include "model/allocation/alloc_list_stub.h"
+#include "model/answers/run_responses.h"
 #include "model/runs/node_faults.h"
 #include "model/runs/submitter.h"
 
@@ -25,6 +26,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <filesystem>
 #include <set>
 
 namespace nl::cli {
@@ -86,6 +88,13 @@ private:
     std::string general_;
     std::string to_;
 };
+
+/// A name such as /dev/stdout means another file in this process than in an item.
+bool is_own_output(const std::string& path) {
+    std::error_code ignored;
+    return std::filesystem::equivalent(path, "/dev/stdout", ignored) ||
+           std::filesystem::equivalent(path, "/dev/stderr", ignored);
+}
 
 class SubmittedJobFollower {
 public:
@@ -489,9 +498,14 @@ private:
                 Doc(group_.each).at(static_cast<std::size_t>(item.index)).text();
             const std::string path =
                 item_file_path(submission_, submission_.stderr_file, item, input);
-            static_cast<void>(copy_item_file(
-                submission_, path, kFailureLogBytes, [&](std::string_view bytes) { tail += bytes; }
-            ));
+            if (!is_own_output(path)) {
+                static_cast<void>(copy_item_file(
+                    submission_,
+                    path,
+                    kFailureLogBytes,
+                    [&](std::string_view bytes) { tail += bytes; }
+                ));
+            }
         }
         // The log has the file's name, or says why the item could not open it.
         const bool has_not_started = item.exit_code == kSubmitExitNotStarted;
@@ -586,7 +600,16 @@ Result<void> add_submission_note(
 Result<void> await_stopped_items(const Context& context, Api& api, const SubmittedJob& submitted) {
     constexpr Duration kExitReportedWithin = seconds(10);
     if (!submitted.spec.stop) {
-        return {};
+        const std::string& id = submitted.spec.id;
+        NL_TRY(
+            const model::RunInfo run,
+            decode_response<model::RunInfo>(api.find_if_allowed({"job", id, "run"}))
+        );
+        if (!run.cancelled || submitted.spec.status == "dead") {
+            return {};
+        }
+        // Until a cancelled run has ended, a registration resumes it only if the job is stopped.
+        NL_TRY_VOID(api.remove({"job", id}));
     }
     const Duration grace = submitted.task().kill_timeout;
     bool has_said = false;

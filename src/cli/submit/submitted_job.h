@@ -33,8 +33,8 @@ Result<void> add_submission_note(
     Api& api, const SubmittedJob& submitted, const model::ScalingEvent& note
 );
 
-/// Waits until the items of a stopped job have exited, or their grace period is over. Resumed items
-/// would otherwise start before a checkpoint is saved, or have their results overwritten.
+/// Waits until the items of a stopped or cancelled job have exited, or their grace period is over.
+/// Resumed items would otherwise start before a checkpoint is saved, or overwrite their results.
 Result<void> await_stopped_items(const Context& context, Api& api, const SubmittedJob& submitted);
 
 /// Prepares to resume an ended job: marks the successful items whose results cannot be read, so

@@ -73,6 +73,8 @@ struct RunInfo {
     std::int64_t began{};
     std::int64_t ended{};
     std::vector<StepInfo> steps{};
+    /// True from the request to cancel the run, while its steps may still be exiting.
+    bool cancelled{};
 
     NL_FIELDS(
         RunInfo,
@@ -86,7 +88,8 @@ struct RunInfo {
         (8, paused),
         (9, began),
         (10, ended),
-        (11, steps)
+        (11, steps),
+        (12, cancelled)
     )
 };
 

@@ -125,6 +125,9 @@ def test_output_files_may_be_in_the_home_directory_and_explain_a_failure(lab):
     for words in (["wait"], ["logs", "-item", "x y"]):
         as_root = lab.refused("job", *words, "-namespace", "user.one", name)
         assert "size 2 is wrong" not in as_root and "x y" in as_root
+    merged = lab.detach("one", "-each-line - -stderr /dev/stdout 'exit 1; : {}'", before="echo a |")
+    lab.sh("one", "echo unrelated > own.log")
+    assert "unrelated" not in job(lab, f"wait {merged} >> own.log", code=1).stderr
 
 
 def test_a_job_behind_its_user_s_array_is_told_how_to_pass_it(lab):
