@@ -175,7 +175,9 @@ struct AgainRequest {
     /// If true, downstream steps are not rerun.
     bool only = false;
     bool dry_run = false;
-    NL_FIELDS(AgainRequest, (1, steps), (2, all), (3, only), (4, dry_run))
+    /// If true, a cancelled step keeps its successful allocations, as a failed step always does.
+    bool keep_succeeded = false;
+    NL_FIELDS(AgainRequest, (1, steps), (2, all), (3, only), (4, dry_run), (5, keep_succeeded))
 };
 
 /// Selects the steps to rerun: the named or unsuccessful steps, and those downstream.
@@ -277,11 +279,10 @@ Outcome run_again(const Request& request, const PathValues& path, const Context&
             );
         }
         response.steps.push_back(name);
-        // If a step failed partially, or an array was cancelled, keep its successful allocations.
-        const bool is_array = newest->type == "batch" && newest->task_groups.size() == 1;
+        // If a step failed partially, keep its successful allocations.
         const bool keeps = !is_chosen && step != nullptr &&
                            (step->state == model::StepState::Failed ||
-                            (is_array && step->state == model::StepState::Stopped));
+                            (body.keep_succeeded && step->state == model::StepState::Stopped));
         command.again.push_back({.step = name, .whole = !keeps});
     }
     const std::string json = wire::to_json(response);

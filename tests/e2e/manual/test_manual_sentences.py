@@ -108,7 +108,6 @@ TYPED = [
 ELSEWHERE = {
     "ui -authenticate": "tests/e2e/submitters/test_member_sign_in.py",
     "agent -config": "tests/e2e/manual_pages.py",
-    "job again -all": "tests/e2e/workflows/test_steps_cases.py",
     "job pause -end": "docs/guides/queue.md",
     "job stop -item": "docs/guides/queue.md",
     "job logs -item": "tests/e2e/submitters/test_array_commands.py",

@@ -71,6 +71,26 @@ def test_resuming_a_stopped_job_waits_for_its_checkpoint(agent, tmp_path):
     assert (resumed.returncode, resumed.stdout) == (0, "saved\n"), resumed.stderr
 
 
+def test_resuming_a_cancelled_array_waits_for_its_checkpoint(agent, tmp_path):
+    write(tmp_path, {"saver": SAVER})
+    job = detach(agent, "-each-line", "-", "test -e {}.ready || exec sh saver {}; cp {} resumed", input="state\n", cwd=tmp_path)
+    until("the program", (tmp_path / "state.ready").exists)
+    agent.cli("job", "cancel", job)
+    resumed = submit(agent, "-wait", "-resume", job)
+    assert resumed.returncode == 0 and (tmp_path / "resumed").read_text() == "saved\n", resumed.stderr
+
+
+def test_running_a_cancelled_array_again_repeats_its_successful_items(agent, tmp_path):
+    line = "echo {} >> starts; test {} = quick || test -e repaired || sleep 1000"
+    job = detach(agent, "-each-line", "-", line, input="quick\nstuck\n", cwd=tmp_path)
+    wait_items(agent, job, Succeeded=1, Running=1)
+    agent.cli("job", "cancel", job)
+    agent.api().wait("the run to end", f"/v1/job/{job}/run", lambda run: run["State"] == "stopped")
+    (tmp_path / "repaired").touch()
+    agent.cli("job", "again", job)
+    assert (tmp_path / "starts").read_text().split().count("quick") == 2
+
+
 def test_an_array_ends_after_an_item_was_stopped_without_a_replacement(agent, tmp_path):
     job = detach(agent, "-each-line", "-", "test {} = quick || test -e repaired || sleep 1000", input="quick\nstuck\n", cwd=tmp_path)
     stuck = wait_items(agent, job, Succeeded=1, Running=1)["Items"][1]

@@ -50,12 +50,12 @@ def test_a_browser_cancels_and_reruns_but_does_not_purge(lab):
         return json.loads(send("GET", "/items")[1])["Succeeded"]
     until("one item to succeed and one to run", lambda: succeeded() == 1 and "slow" in starts())
     assert send("PUT", "/items/cancel", {"Indexes": [1]})[0] == 200
-    until("the rerun to be accepted", lambda: send("PUT", "/run/again")[0] == 200)
+    until("the rerun to be accepted", lambda: send("PUT", "/run/again", {"KeepSucceeded": True})[0] == 200)
     until("the item to run again", lambda: starts().count("slow") == 2)
     assert send("PUT", "/run/cancel")[0] == 200
     until("the item to end", lambda: not lab.processes_of("one"))
     lab.sh("one", "touch go")
-    until("the rerun to be accepted", lambda: send("PUT", "/run/again")[0] == 200)
+    until("the rerun to be accepted", lambda: send("PUT", "/run/again", {"KeepSucceeded": True})[0] == 200)
     until("the item to succeed", lambda: succeeded() == 2)
     assert starts() == ["quick", "slow", "slow", "slow"]
     lab.cli("operator", "api", "-X", "PUT", "/v1/submitter/limits", given=json.dumps({"MaxRunTime": 3600 * 10**9}))

@@ -36,7 +36,8 @@ const change = (job: Named, what: string, body: object = {}) =>
 
 /** Reruns from a step, or all failed steps by default. The confirmation lists the affected steps. */
 export async function runAgain(job: Job, step?: Step | 'all', only = false): Promise<void> {
-  const request = step === 'all' ? { All: true } : step ? { Steps: [step.Name], Only: only } : {};
+  const unsuccessful = { KeepSucceeded: opensOnItems(job) };
+  const request = step === 'all' ? { All: true } : step ? { Steps: [step.Name], Only: only } : unsuccessful;
   try {
     const { body } = await change(job, 'again', { ...request, DryRun: true });
     const kept = body.Kept?.length ? ` The results of ${body.Kept.join(', ')} are kept.` : '';
