@@ -116,6 +116,14 @@ std::vector<GpuRequest> request_all_gpus(
     return out;
 }
 
+/// Returns true for `--gres=none` and for a count of 0.
+bool declines_gpus(const Request& request) {
+    const Options& options = request.options;
+    const std::string gres = lower_case(options.text("gres"));
+    return request.gpus == 0 && (gres == "none" || gres.contains("gpu") || options.has("gpus") ||
+                                 options.has("gpus-per-node"));
+}
+
 /// Returns the first of the request's partitions that is a pool or a declared name, or "".
 std::string known_partition(const Request& request, const Cluster& cluster) {
     for (const std::string& name : split_list(request.options.text("partition"))) {
@@ -321,7 +329,9 @@ Result<Placement> place(
     if (request.options.has("exclusive")) {
         out.cpus = usable_cores(largest);
         // Otherwise the job waits until the cards that it has asked for are free.
-        if (count_cards(variants_among(largest.exclusive_gpus, model)) >= request.gpus) {
+        const bool has_enough =
+            count_cards(variants_among(largest.exclusive_gpus, model)) >= request.gpus;
+        if (has_enough && !declines_gpus(request)) {
             out.gpus = request_all_gpus(largest, model, left);
         }
     }

@@ -115,6 +115,15 @@ TEST(Slurm, AStepWaitsForCoresOnlyIfItIsExclusive) {
     EXPECT_FALSE(waits({"--exclusive", "--overlap", "a"}));
 }
 
+TEST(Slurm, AStepSharesItsCardsIfTheEnvironmentSaysSo) {
+    const std::vector<std::string> words{"-G1", "a"};
+    const Options options = parse_options("srun", words).value();
+    StringMap job{{"SLURM_CPUS_ON_NODE", "4"}, {"SLURM_GPUS_ON_NODE", "1"}};
+    EXPECT_TRUE(read_step(options, job).value().has_own_gpus);
+    job["SLURM_OVERLAP"] = "1";
+    EXPECT_FALSE(read_step(options, job).value().has_own_gpus);
+}
+
 TEST(Slurm, ADrainedNodeShowsItsReasonAndItsCards) {
     const Node node{
         .name = "a",

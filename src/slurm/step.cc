@@ -46,6 +46,7 @@ void inherit_job_options(Options& options, const StringMap& own) {
         inherit("cpus-per-task", "SRUN_CPUS_PER_TASK");
     }
     inherit("overcommit", "SLURM_OVERCOMMIT");
+    inherit("overlap", "SLURM_OVERLAP");
     // A task's cards were divided already.
     if (is_inside_step(own)) {
         return;
