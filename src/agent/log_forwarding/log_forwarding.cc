@@ -32,9 +32,22 @@ std::size_t log_files_open_max() {
     return files.rlim_cur > kOtherFiles ? (files.rlim_cur - kOtherFiles) / 2 : 0;
 }
 
+/// Such a log only lets `srun` continue after a broken connection, which it awaits for 5 minutes.
+bool is_copy_of_session(const model::TaskGroup& group) {
+    return std::ranges::any_of(group.tasks, [](const model::Task& task) {
+        return task.driver == model::kUserDriver && task.config.contains("outlasts_session");
+    });
+}
+
 /// Reads per-job log settings. They use metadata so that job files remain valid for Nomad.
 void read_overrides(const model::Allocation& alloc, protocol::KeptLogs& about) {
     const model::TaskGroup* group = client::group_of(alloc);
+    if (group != nullptr && is_copy_of_session(*group)) {
+        about.keep_for = drivers::LogCatalog::kBriefRetention;
+        about.keep_runs = 0;
+        about.forward = "";
+        return;
+    }
     const auto value = [&](const char* key) -> const std::string* {
         for (const StringMap* meta :
              {group == nullptr ? nullptr : &group->meta, &alloc.job->meta}) {

@@ -88,7 +88,9 @@ std::int64_t bytes_in(const std::string& kept, const std::vector<std::string>& t
 
 /// A full disk does not override what a job has asked for, as it does the node's defaults.
 bool has_own_retention(const protocol::KeptLogs& about) {
-    return about.keep_for || about.keep_runs;
+    const bool is_brief =
+        about.keep_for && *about.keep_for <= LogCatalog::kBriefRetention && about.keep_runs == 0;
+    return (about.keep_for || about.keep_runs) && !is_brief;
 }
 
 }  // namespace

@@ -27,6 +27,9 @@ public:
     static constexpr std::size_t kKeptMax = 20'000;
     /// The maximum number of results from `find`.
     static constexpr std::size_t kFoundMax = 1000;
+    /// Logs that are retained for at most this long, and for no number of runs, yield to a full
+    /// disk.
+    static constexpr Duration kBriefRetention = minutes(10);
 
     struct Rules {
         /// Logs are retained if the allocation was removed within `keep_for`, or is among its job's

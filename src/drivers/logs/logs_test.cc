@@ -415,6 +415,24 @@ TEST_F(LogsTest, AFullDiskSparesTheLogsThatAJobAskedToKeep) {
     EXPECT_THAT(catalog.prune(kLogsNow, everything, 6), ElementsAre(kMiddle));
 }
 
+TEST_F(LogsTest, AFullDiskDoesNotSpareLogsThatWouldSoonBeDeleted) {
+    LogCatalog catalog(root_.string(), {});
+    ASSERT_TRUE(catalog.open());
+    make_alloc(kOldest);
+    write(kOldest, "t.stdout.0", "hello\n");
+    protocol::KeptLogs logs = about(kOldest);
+    logs.keep_for = LogCatalog::kBriefRetention;
+    logs.keep_runs = 0;
+    catalog.begin(logs);
+    EXPECT_TRUE(catalog.keep(kOldest, kLogsNow));
+    const LogCatalog::Sent everything{
+        [](const Uuid&) { return true; },
+        [](const Uuid&, const auto&, std::int64_t) { return true; }
+    };
+    EXPECT_THAT(catalog.prune(kLogsNow, everything), IsEmpty());
+    EXPECT_THAT(catalog.prune(kLogsNow, everything, 6), ElementsAre(kOldest));
+}
+
 TEST_F(LogsTest, LogsThatWereNotSentWaitWithinTheirBound) {
     LogCatalog catalog(
         root_.string(), {.keep_for = {}, .keep_runs = 0, .keep_bytes = 100, .unsent_bytes = 8}
