@@ -8,6 +8,36 @@
 #include <optional>
 
 namespace nl::outcome {
+namespace {
+
+/// An instance that hangs has passed its checks at some time.
+bool has_never_served(const Allocation& alloc) {
+    return !alloc.is_healthy.value_or(false) && !alloc.has_unproven_restart;
+}
+
+bool replaces_standby(const Allocations& allocs, const Allocation& alloc) {
+    const Allocation* previous = nullptr;
+    for (const Allocation& other : allocs) {
+        const bool is_later = previous == nullptr || other.create_index > previous->create_index;
+        if (other.name == alloc.name && other.create_index < alloc.create_index && is_later) {
+            previous = &other;
+        }
+    }
+    return previous != nullptr && previous->status == Allocation::Status::Complete &&
+           has_never_served(*previous);
+}
+
+/// Returns true if a former standby serves, so the instance that served before now stands by.
+bool has_standby_taken_over(
+    const Allocations& allocs, const std::string& group, const RestartGate::ReadState& read_state
+) {
+    return std::ranges::any_of(allocs, [&](const Allocation& alloc) {
+        return alloc.group == group && alloc.is_live() && replaces_standby(allocs, alloc) &&
+               read_state(alloc) == InstanceState::Serving;
+    });
+}
+
+}  // namespace
 
 bool RestartGate::protects(const Allocation& alloc) const {
     const auto group = job_.groups.find(alloc.group);
@@ -44,6 +74,11 @@ void RestartGate::accept_failure(const Allocation& alloc) {
     Instance& instance = instances_[instance_of(job_, alloc)];
     instance.is_suspect = false;
     instance.was_broken = true;
+}
+
+bool RestartGate::may_stand_by(const Allocation& alloc, InstanceState state) const {
+    return job_.groups.at(alloc.group).may_have_standby && state == InstanceState::Unhealthy &&
+           alloc.runs() && !alloc.is_healthy.value_or(false);
 }
 
 RestartGate::Recovery RestartGate::recovery_of(
@@ -156,7 +191,10 @@ Outcome RestartGate::judge_suspects(
         if (instance.has_recovered && groups.contains(alloc.group) && !alloc.runs()) {
             instance.is_suspect = true;
         }
-        if (!instance.is_suspect) {
+        const bool has_handed_over = instance.is_suspect &&
+                                     may_stand_by(alloc, read_state(alloc)) &&
+                                     has_standby_taken_over(allocs, alloc.group, read_state);
+        if (!instance.is_suspect || has_handed_over) {
             continue;
         }
         const Recovery recovery = recovery_of(alloc, read_state(alloc), elapsed);
@@ -195,11 +233,8 @@ Outcome RestartGate::judge_last_instance(
             continue;
         }
         const InstanceState state = read_state(alloc);
-        // An instance that hangs has passed its checks at some time.
-        const bool is_standby = group.may_have_standby && state == InstanceState::Unhealthy &&
-                                alloc.runs() && !alloc.is_healthy.value_or(false);
         const Recovery recovery =
-            is_standby ? Recovery::Serves : recovery_of(alloc, state, elapsed);
+            may_stand_by(alloc, state) ? Recovery::Serves : recovery_of(alloc, state, elapsed);
         if (recovery == Recovery::Serves) {
             return succeeded();
         }

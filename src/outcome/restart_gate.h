@@ -69,6 +69,8 @@ private:
         bool has_recovered{};
     };
 
+    /// Returns true if the allocation may fail its checks on purpose.
+    bool may_stand_by(const Allocation& alloc, InstanceState state) const;
     Recovery recovery_of(const Allocation& alloc, InstanceState state, Duration elapsed);
     /// `groups` are those that are about to lose a serving instance.
     Outcome judge_suspects(

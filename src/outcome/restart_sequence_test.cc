@@ -41,6 +41,8 @@ struct Input {
     bool ignores_errors{};
     /// A task that crashes is not restarted.
     bool gives_up{};
+    /// When the instance that serves stops, one that stands by takes its role.
+    bool hands_over{};
 
     std::string text() const {
         std::string out;
@@ -253,6 +255,10 @@ private:
         one.behavior = one.instance.effect == Effect::Cures    ? Behavior::Works
                        : one.instance.effect == Effect::Breaks ? input_.fault
                                                                : one.behavior;
+        if (input_.hands_over && was_serving) {
+            Running& standby = *std::ranges::find(running_, Behavior::Hangs, &Running::behavior);
+            std::swap(one.behavior, standby.behavior);
+        }
         start(one);
     }
 
@@ -489,6 +495,19 @@ TEST(RestartSequence, AStandbyAndASoleInstanceDoNotKeepAnotherFromRestarting) {
         SimulatedJob job(input);
         EXPECT_EQ(job.restart_job().problems.empty(), count_of(input, Before::Dead) == 0);
         EXPECT_EQ(job.left_out(), 0);
+    }
+}
+
+TEST(RestartSequence, AStandbyMayTakeOverInEveryReschedule) {
+    std::vector<Instance> instances{{Before::Serves, Effect::None}};
+    for (int standbys = 1; standbys <= 2; ++standbys) {
+        instances.push_back({Before::StandsBy, Effect::None});
+        SimulatedJob job({.instances = instances, .options = {1, false, true}, .hands_over = true});
+        for (int run = 0; run < 3; ++run) {
+            EXPECT_TRUE(job.restart_job().problems.empty()) << standbys << " in run " << run;
+            EXPECT_EQ(job.left_out(), 0);
+            EXPECT_EQ(job.serving(), 1);
+        }
     }
 }
 
