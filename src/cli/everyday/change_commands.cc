@@ -2,6 +2,7 @@
 #include "base/shell_quote.h"
 #include "cli/everyday/forward.h"
 #include "cli/everyday/target.h"
+#include "cli/requests/lookup.h"
 #include "cli/submit/read_submission.h"
 
 #include <algorithm>
@@ -60,6 +61,17 @@ Result<void> check_is_restartable(const Context& context, const CommandTarget& t
         return failure(
             "Job \"{}\" is stopped. To start it: {} job start {}", target.id, context.program(), id
         );
+    }
+    for (const JobService& service : target.services) {
+        if (job_group(job, service.group)["Count"].integer() == 0) {
+            return failure(
+                "Service \"{}\" is scaled to 0. To start it: {} job scale {} {} 1",
+                service.name,
+                context.program(),
+                id,
+                shell_word(service.group)
+            );
+        }
     }
     return {};
 }

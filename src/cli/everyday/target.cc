@@ -1,5 +1,6 @@
 #include "cli/everyday/target.h"
 
+#include "base/letters.h"
 #include "base/shell_quote.h"
 
 #include <algorithm>
@@ -9,6 +10,16 @@ namespace {
 
 bool job_has_service(Doc job, const std::string& name) {
     return !find_services(job, name).empty();
+}
+
+/// Returns COMPOSE_PROJECT_NAME if it is set to another project than `job`, and otherwise "".
+std::string other_compose_project(const Context& context, const std::string& job) {
+    const auto without_separators = [](std::string name) {
+        std::erase_if(name, [](char c) { return c == '-' || c == '_' || c == '.'; });
+        return lower_case(name);
+    };
+    const std::string name = context.env().variable("COMPOSE_PROJECT_NAME").value_or("");
+    return without_separators(name) == without_separators(job) ? "" : name;
 }
 
 /// Returns the command line with the job's name inserted.
@@ -241,20 +252,32 @@ Result<void> announce_change(
     if (!target.is_inferred || !target.project) {
         return {};
     }
+    // The job's name alone would select its service of that name.
+    const bool is_service_name =
+        context.command().path == "restart" && context.arguments().empty() &&
+        std::ranges::count(list_services(target.job), target.id, &JobService::name) > 0;
+    const std::string for_target =
+        is_service_name ? fmt::format("{} job restart {}", context.program(), shell_word(target.id))
+                        : command_naming_job(context, target.id);
+    if (const std::string other = other_compose_project(context, target.id); !other.empty()) {
+        return failure(
+            "COMPOSE_PROJECT_NAME is \"{0}\", but this directory's job is \"{1}\", so name the "
+            "job.\n"
+            "For \"{0}\": {2}\nFor \"{1}\": {3}",
+            other,
+            target.id,
+            command_naming_job(context, other),
+            for_target
+        );
+    }
     NL_TRY(const std::string preview, preview_of_branch(api, *target.project));
     if (!preview.empty()) {
-        // The job's name alone would select its service of that name.
-        const bool is_service_name =
-            context.command().path == "restart" && context.arguments().empty() &&
-            std::ranges::count(list_services(target.job), target.id, &JobService::name) > 0;
         return failure(
             "This branch has the preview \"{}\", so name the job.\nFor the preview: {}\n"
             "For the main job: {}",
             preview,
             command_naming_job(context, preview),
-            is_service_name
-                ? fmt::format("{} job restart {}", context.program(), shell_word(target.id))
-                : command_naming_job(context, target.id)
+            for_target
         );
     }
     context.ui().warn(fmt::format("{} job \"{}\" on {}", doing, target.id, cluster_description(api))
@@ -265,6 +288,11 @@ Result<void> announce_change(
 void mention_preview(const Context& context, Api& api, const CommandTarget& target) {
     if (!target.is_inferred || !target.project) {
         return;
+    }
+    if (const std::string other = other_compose_project(context, target.id); !other.empty()) {
+        context.ui().warn(fmt::format(
+            "This is job \"{}\". For COMPOSE_PROJECT_NAME, put \"{}\" first.", target.id, other
+        ));
     }
     if (const std::string preview = for_display(preview_of_branch(api, *target.project));
         !preview.empty()) {

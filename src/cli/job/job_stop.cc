@@ -122,7 +122,7 @@ Result<std::optional<int>> refuse_misread_arguments(Context& context, Api& api) 
         if (services.empty() && flag_name(*word).empty()) {
             continue;
         }
-        NL_TRY(const Value other, find_job_entry(api, *word));
+        NL_TRY(const Value other, find_job_entry(api, *word, true));
         if (!other.is_null()) {
             continue;
         }

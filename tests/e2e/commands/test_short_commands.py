@@ -163,6 +163,23 @@ def test_a_change_needs_the_job_s_name_if_it_is_ambiguous(agent, tmp_path):
     assert not project.job()["Stop"] and {row["Restarts"] for row in project.services("-file", file.name).values()} == {0}
 
 
+def test_another_compose_project_name_changes_nothing(shop, monkeypatch):
+    monkeypatch.setenv("COMPOSE_PROJECT_NAME", "staging")
+    assert "nomad-lite down -volumes -yes staging" in shop.refused("down", "-volumes", "-yes") and not shop.job()["Stop"]
+    assert "COMPOSE_PROJECT_NAME" in shop.run("ps").stderr
+    monkeypatch.setenv("COMPOSE_PROJECT_NAME", "Shop")
+    assert not shop.run("ps").stderr
+
+
+def test_restarting_a_stopped_service_fails_and_a_prefix_still_stops_a_job(agent, tmp_path):
+    project = Project(agent, tmp_path, "forum", group("web") + group("mailer", more="count = 0\n"))
+    assert "job scale forum mailer 1" in project.refused("restart", "mailer")
+    (tmp_path / "other").mkdir()
+    other = Project(agent, tmp_path / "other", "mailer-prod", group("main"))
+    agent.cli("job", "stop", "-detach", "-yes", "forum", "mailer")
+    assert project.job()["Stop"] and other.job()["Stop"]
+
+
 def test_stopping_a_service_stops_nothing(shop):
     for words in (["job", "stop", "shop", "worker"], ["stop", "worker"], ["down", "worker"], ["down", "shop", "worker"]):
         assert "job scale shop worker 0" in shop.refused(*words)
