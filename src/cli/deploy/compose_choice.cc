@@ -7,6 +7,9 @@
 #include "detect/generated_file.h"
 #include "expr/capture_adapter.h"
 
+#include <poll.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <filesystem>
 
@@ -14,6 +17,8 @@ namespace nl::cli {
 namespace {
 
 constexpr int kComposeQuestionsMax = 5;
+/// A pipeline may have a terminal at which nobody answers, as with `ssh -tt`.
+constexpr Duration kComposeAnswerTimeout = seconds(30);
 
 bool has_chosen_kind(const Context& context, const detect::DeployOptions& options) {
     return options.compose || context.flags().given("compose") || !options.dockerfile.empty() ||
@@ -33,14 +38,25 @@ bool builds_dockerfile(
     });
 }
 
-Result<bool> ask_for_compose(
+/// Returns nullopt if nobody answers.
+Result<std::optional<bool>> ask_for_compose(
     const Context& context, const std::string& file, const std::string& dockerfile
 ) {
-    context.ui().warn(fmt::format("{} builds this directory's {}.", file, dockerfile));
+    context.ui().warn(fmt::format(
+        "{0} builds this directory's {1}. Without an answer in {2}, only the {1} is deployed.",
+        file,
+        dockerfile,
+        to_string(kComposeAnswerTimeout)
+    ));
     for (int i = 0; i < kComposeQuestionsMax; ++i) {
         context.env().err(fmt::format(
             "Deploy the whole Compose project (y), or only the {} (n)? [Y/n] ", dockerfile
         ));
+        pollfd answer{.fd = STDIN_FILENO, .events = POLLIN, .revents = 0};
+        if (i == 0 && ::poll(&answer, 1, static_cast<int>(kComposeAnswerTimeout.ms())) == 0) {
+            context.env().err("\n");
+            return std::nullopt;
+        }
         const auto line = context.env().read_line();
         if (!line) {
             break;
@@ -96,8 +112,11 @@ Result<std::string> choose_compose_or_dockerfile(
         }
     }
     if (context.env().in_is_terminal && context.env().err_is_terminal && !context.on("output")) {
-        NL_TRY(options.compose, ask_for_compose(context, file, dockerfile));
-        return "";
+        NL_TRY(const std::optional<bool> answer, ask_for_compose(context, file, dockerfile));
+        if (answer) {
+            options.compose = *answer;
+            return "";
+        }
     }
     return fmt::format(
         "Only the {} was deployed, without the other services, volumes and variables of {}. For "

@@ -266,6 +266,12 @@ Result<void> check_nodes_have_images(
     return {};
 }
 
+/// Neither a rollback nor a start repeats a migration.
+bool needs_image_to_return(Doc job, Doc group) {
+    const bool is_step = job["Type"].text() == "service" && group["Type"].text() == "batch";
+    return !is_step && group["Count"].integer() > 0;
+}
+
 }  // namespace
 
 Result<ImagePins> resolve_images(
@@ -312,9 +318,7 @@ Result<ImagePins> resolve_images(
 Result<void> check_pinned_images_exist(const Context& context, Api& api, Doc target, Doc current) {
     StringMap names;
     for (const Doc group : target["TaskGroups"].list()) {
-        // A rollback repeats no migration.
-        const bool is_step = target["Type"].text() == "service" && group["Type"].text() == "batch";
-        if (is_step || group["Count"].integer() == 0) {
+        if (!needs_image_to_return(target, group)) {
             continue;
         }
         for (const Doc task : group["Tasks"].list()) {
@@ -340,7 +344,7 @@ Result<void> check_released_images_exist(
 ) {
     StringMap names;
     for (const Doc one : version["TaskGroups"].list()) {
-        if (group.empty() ? one["Count"].integer() > 0 : one["Name"].text() == group) {
+        if (group.empty() ? needs_image_to_return(version, one) : one["Name"].text() == group) {
             for (const Doc task : one["Tasks"].list()) {
                 names[pin_of_task(task)] = task["Config"]["image"].text();
             }

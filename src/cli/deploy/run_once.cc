@@ -15,6 +15,7 @@
 #include "io/entropy.h"
 
 #include <algorithm>
+#include <atomic>
 #include <set>
 #include <tuple>
 
@@ -520,7 +521,12 @@ Result<int> run_job_once(Context& context, Api& api) {
         const std::vector<std::string> start = one_off_argv(source, argv.front());
         argv.insert(argv.erase(argv.begin()), start.begin(), start.end());
     }
-    OneOffRun run(context, api, context.argument(0) + "/run-", context.env().out);
+    // Docker's log replaces each byte that is not UTF-8 with this character.
+    std::atomic<bool> has_replacements{false};
+    OneOffRun run(context, api, context.argument(0) + "/run-", [&](std::string_view bytes) {
+        has_replacements = has_replacements || bytes.contains("\uFFFD");
+        context.env().out(bytes);
+    });
     print_progress(context, fmt::format("Running as the job {}.", run.id()));
     if (context.on("i")) {
         run.pass_standard_input();
@@ -529,6 +535,13 @@ Result<int> run_job_once(Context& context, Api& api) {
     // By now, even a slow writer has begun.
     if (may_lose_input) {
         warn_of_piped_input(context);
+    }
+    if (has_replacements && source.task["Driver"].text() == "docker") {
+        context.warn_last(fmt::format(
+            "The output is probably damaged, because Docker's log holds only UTF-8 text. For "
+            "binary data, such as a dump, use `{} exec`.",
+            context.program()
+        ));
     }
     return code;
 }

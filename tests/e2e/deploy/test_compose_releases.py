@@ -244,13 +244,16 @@ def test_pruning_the_classic_store_leaves_the_users_tag_and_the_rollback(project
     assert project.inside("worker", "cat /www/index.html") == "release 2"
 
 
-def test_a_rollback_needs_no_image_for_a_migration(project):
+def test_a_rollback_and_a_start_need_no_image_for_a_migration(project):
     for mode in ("good", "bad"):
         project.host.make_image(f"local/migrate:{mode}", mode)
         project.write(migrate={"image": f"local/migrate:{mode}", "command": ["true"]}, web=WEB | {"environment": {"MODE": mode}})
         project.deploy()
     project.host.docker("rmi", "--force", project.host.docker("images", "--quiet", "local/migrate:good").strip())
     project.cli("job", "rollback", project.job)
+    assert project.inside("web", "echo $MODE") == "good\n"
+    project.cli("job", "stop", project.job)
+    project.cli("job", "start", project.job)
     assert project.inside("web", "echo $MODE") == "good\n"
 
 

@@ -43,6 +43,7 @@ def test_a_start_runs_the_released_image_or_fails_and_a_purge_frees_it(world, tm
 
     dump = "".join(f"row {number}\n" for number in range(50_000))
     assert host.run(BINARY, "job", "run-once", "-i", "shop", "busybox", "wc", "-l", given=dump.encode()).stdout.strip() == "50000"
+    assert "probably damaged" in host.run(BINARY, "job", "run-once", "shop", "busybox", "printf", "a\\351b").stderr
 
     stop()
     host.docker("image", "prune", "-af")
@@ -89,6 +90,10 @@ def test_the_first_deployment_chooses_between_a_dockerfile_and_its_compose_file(
     words = [*server.before, BINARY, "deploy", str(project("wiki"))]
     assert subprocess.run(words, env=server.environment, stdin=terminal, stderr=terminal, timeout=3 * DEADLINE, check=False).returncode == 0
     assert b"[Y/n]" in os.read(keyboard, 1 << 16) and groups("wiki") == ["db", "web"]
+
+    words = [*server.before, BINARY, "deploy", "-port", "0", str(project("forum"))]
+    assert subprocess.run(words, env=server.environment, stdin=terminal, stderr=terminal, timeout=30 + 3 * DEADLINE, check=False).returncode == 0
+    assert b"deploy -compose" in os.read(keyboard, 1 << 16) and len(groups("forum")) == 1
 
 
 def test_a_one_off_command_does_not_drop_its_input(tmp_path):
