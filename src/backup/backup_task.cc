@@ -466,7 +466,7 @@ private:
         }
         const auto has_loss = restic.repair_index();
         is_index_sound_ = has_loss.has_value();
-        if (!has_loss && packs_.may_have_loss) {
+        if (!has_loss && (packs_.may_have_loss || !packs_.digest.empty())) {
             host_.line(
                 "Warning: the store may have lost data that this backup builds on, and its index "
                 "could not be repaired: {}.",

@@ -658,6 +658,7 @@ Result<void> Restic::verify() {
     // The lock is exclusive, and would fail the backups of another cluster. It is needed only to
     // tell damage from the effects of their pruning.
     if (!output_of({"check", "--quiet", "--read-data", "--no-lock"})) {
+        index_returned_packs();
         NL_TRY_VOID(output_of({"check", "--quiet", "--read-data"}));
     }
     return {};
@@ -671,6 +672,14 @@ Result<bool> Restic::repair_index() {
     }
     const std::string output = ended.out + ended.errors;
     return output.contains("not found pack file") || output.contains("with unexpected size");
+}
+
+bool Restic::index_returned_packs() {
+    const auto checked = run({"check", "--no-lock"});
+    const std::string output = checked ? checked->out + checked->errors : "";
+    const bool has_unlisted_packs =
+        output.contains("not referenced in any index") || output.contains("additional files");
+    return has_unlisted_packs && repair_index().has_value();
 }
 
 Result<void> Restic::restore_tar(const std::string& id, const std::string& directory) {
@@ -696,6 +705,11 @@ Result<void> Restic::restore_tar(const std::string& id, const std::string& direc
 }
 
 Result<void> Restic::restore(const model::VolumeBackup& backup, const std::string& directory) {
+    const Result<void> restored = restore_once(backup, directory);
+    return !restored && index_returned_packs() ? restore_once(backup, directory) : restored;
+}
+
+Result<void> Restic::restore_once(const model::VolumeBackup& backup, const std::string& directory) {
     const std::string& id = backup.id;
     if (backup.format == model::kTarBackupFormat) {
         return restore_tar(id, directory);

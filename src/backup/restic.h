@@ -134,6 +134,10 @@ private:
         const std::string& id, const std::string& removed, const std::string& added
     );
     Result<void> add_label_snapshot(const std::string& id, const std::string& tags);
+    /// A repair removes missing packs from the index. This lists those that have returned since,
+    /// and returns true if there were any.
+    bool index_returned_packs();
+    Result<void> restore_once(const model::VolumeBackup& backup, const std::string& directory);
     Result<void> restore_tar(const std::string& id, const std::string& directory);
     /// Runs restic, retrying a bounded number of times while the repository is locked.
     Result<ProcessResult> run(

@@ -37,13 +37,17 @@ Outcome exchange_backup_keys(const Request& request, const PathValues&, const Co
     }
     return change_backup_keys(
         context,
-        [given](BackupKeys& all) {
+        [given, has_backups = !recorded_repositories(context).empty()](BackupKeys& all) {
+            // New WAL is written with the first key. After a move, the imported key may be the only
+            // one that the user has, so it goes before a key that was never exported or needed.
+            const bool goes_first = all.keys.empty() || (!all.saved && !has_backups);
+            const auto displaced = goes_first ? std::ssize(all.keys) : 0;
             // An import shows that the user has a copy of the new key, but not of the existing
             // keys.
-            all.saved = all.saved || given.empty() || all.keys.empty();
+            all.saved = all.saved || given.empty() || goes_first;
             for (const std::string& key : given) {
                 if (std::ranges::count(all.keys, key) == 0) {
-                    all.keys.push_back(key);
+                    all.keys.insert(all.keys.end() - displaced, key);
                 }
             }
         },

@@ -218,6 +218,21 @@ def test_a_new_store_gets_the_old_images_and_loses_a_file(installation):
     assert [f"The image {site}" in said for site in it.sites] == [False, True], said
 
 
+def test_a_file_that_returns_to_the_store_is_used_again(installation):
+    it = installation
+    name = it.add_volume()
+    first, files = it._status(name)["LastBackupID"], dict(it.files[name])
+    pack = max(it._repository(name).glob("data/*/*"), key=lambda pack: pack.stat().st_size)
+    absent = pack.rename(it.folder / "pack")
+    for file in files:
+        it.files[name].pop(file)
+        (it._path(name) / file).unlink()
+    assert "the store has lost data" in it._write_and_back_up(name)
+    absent.rename(pack)
+    it.machine.cli("volume", "restore", "-create", "-from", name, "-backup", first, "copy")
+    assert {file: (it._path("copy") / file).read_bytes() for file in files} == files
+
+
 def test_a_status_offers_nothing_while_the_store_is_absent(installation):
     it = installation
     backups = it.machine.get("/v1/cluster/backup")["Backups"]

@@ -47,6 +47,18 @@ def test_a_share_may_be_mounted_after_the_store_was_configured(tmp_path):
         assert "is not the store that this cluster has used" in machine.refused("cluster", "backup")
 
 
+def test_a_new_cluster_writes_with_the_key_that_it_imports(tmp_path):
+    """After a move, that key may be the only one that its owner has saved."""
+    (tmp_path / "key").write_text(imported := "ab" * 32 + "\n")
+    with Cluster() as cluster:
+        machine = Machine(cluster, "second", f"{ON_LOOPBACK}client {{\n{static_volumes(shared=tmp_path / 'store')}}}\n").install()
+        until("the node", machine.ready_nodes)
+        machine.cli("operator", "store", "apply", "-", given=STORE)
+        until("the backup of the state", lambda: machine.get("/v1/cluster/backup")["Backups"])
+        machine.cli("operator", "store", "key", "-import", str(tmp_path / "key"))
+        assert machine.cli("operator", "store", "key").stdout.startswith(imported)
+
+
 def test_a_new_store_is_restored_with_the_recovery_key_alone(tmp_path):
     store = tmp_path / "store"
     with Cluster() as cluster:
