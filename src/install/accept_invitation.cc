@@ -92,12 +92,16 @@ Result<void> accept_invitation(
 ) {
     char host[256] = {};
     ::gethostname(host, sizeof(host) - 1);
+    const std::string default_state = machine.at(kInstalledData) + "/client";
+    const std::string node_state = found.merged.client
+                                       ? found.merged.client->state_dir.value_or(default_state)
+                                       : default_state;
     agent::JoinRequest request{
         .address = agent::with_default_port(join.address, agent::kHttpPort),
         .pin = join.pin,
         .token = join.token,
         .name = found.merged.name.value_or(host),
-        .node_id = read_first_line(machine.at(kInstalledData) + "/client/client-id"),
+        .node_id = read_first_line(node_state + "/client-id"),
         .server_id = read_first_line(machine.at(kInstalledData) + "/server/id")
     };
     NL_TRY(const api::Invitation invitation, api::read_invitation(request.token));
@@ -128,9 +132,9 @@ Result<void> accept_invitation(
     }
     NL_TRY(const agent::ClusterTlsInfo facts, join_with_files(machine, request, files));
     if (needs_id) {
-        const std::string directory = machine.at(kInstalledData) + "/client";
-        NL_TRY_VOID(io::make_directories(directory));
-        NL_TRY_VOID(io::write_file_atomic(directory + "/client-id", request.node_id));
+        NL_TRY_VOID(io::make_directories(default_state));
+        NL_TRY_VOID(io::make_directories(node_state));
+        NL_TRY_VOID(io::write_file_atomic(node_state + "/client-id", request.node_id));
     }
     // The servers accept this machine again, for example because they were restored.
     NL_TRY_VOID(io::exists(files.rejected()) ? io::remove_file(files.rejected()) : Result<void>());

@@ -86,6 +86,13 @@ def test_a_removed_node_and_a_copy_stop_and_keep_their_data():
         node.cli("uninstall", "-purge", "-yes")
 
 
+def test_a_node_with_its_own_state_directory_joins(tmp_path):
+    with Cluster() as cluster:
+        server = Machine(cluster, "server", fixed_ports()).install("install", "-no-node")
+        Machine(cluster, "node", f'{ON_LOOPBACK}client {{\n  state_dir = "{tmp_path / "state"}"\n}}\n').install(*server.invite())
+        until("the node", server.ready_nodes)
+
+
 def test_a_copied_certificate_admits_no_new_node():
     def certified_ids(machine):
         text = subprocess.check_output(["openssl", "x509", "-noout", "-text", "-in", identity(machine)], text=True)
