@@ -49,6 +49,29 @@ TEST(FirewallChecks, AFinalRejectRuleClosesThePortsThatAreNotAccepted) {
     EXPECT_EQ(firewall_fixes({rules + "-A INPUT -s 10.0.0.0/8 -j ACCEPT\n" + reject, ""}), "");
 }
 
+TEST(FirewallChecks, AHandWrittenRuleOpensThePortsUnlessItClearlyDoesNot) {
+    const auto is_blocked_by_iptables = [](const std::string& rules) {
+        return !firewall_fixes({":INPUT DROP [0:0]\n" + rules + " -j ACCEPT\n", ""}).empty();
+    };
+    EXPECT_FALSE(is_blocked_by_iptables("-A INPUT -m iprange --src-range 10.9.0.1-10.9.0.9"));
+    EXPECT_FALSE(is_blocked_by_iptables("-A INPUT -m set --match-set lab src"));
+    EXPECT_FALSE(is_blocked_by_iptables("-A INPUT -j LAB\n-A LAB -s 10.9.0.0/24"));
+    EXPECT_TRUE(is_blocked_by_iptables("-A FORWARD -j LAB\n-A LAB -s 10.9.0.0/24"));
+    EXPECT_TRUE(is_blocked_by_iptables("-A INPUT -m conntrack --ctstate RELATED,ESTABLISHED"));
+    EXPECT_TRUE(is_blocked_by_iptables("-A INPUT -p udp -m udp --sport 53"));
+
+    const auto is_blocked_by_nftables = [](const std::string& rule) {
+        const std::string input =
+            "\tchain in {\n\t\ttype filter hook input priority 0; policy drop;";
+        const std::string other = "\n\t}\n\tchain lan {\n\t\t" + rule + "\n\t}\n}\n";
+        return !firewall_fixes({"", "table inet f {\n" + input + other}).empty();
+    };
+    EXPECT_FALSE(is_blocked_by_nftables("accept"));
+    EXPECT_FALSE(is_blocked_by_nftables("meta mark 0x00000001 accept"));
+    EXPECT_TRUE(is_blocked_by_nftables("ct state vmap { established : accept, invalid : drop }"));
+    EXPECT_TRUE(is_blocked_by_nftables("type nat hook prerouting priority 0; policy accept;"));
+}
+
 TEST(FirewallChecks, TrustingTheBridgeInFirewalldOpensNoPorts) {
     const auto with_zone = [](const std::string& rule) {
         return firewall_fixes(

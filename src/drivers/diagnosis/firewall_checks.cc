@@ -1,11 +1,13 @@
 #include "drivers/diagnosis/firewall_checks.h"
 
+#include "base/letters.h"
 #include "base/strings.h"
 #include "drivers/overlay/host_survey.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <optional>
 
@@ -26,8 +28,8 @@ struct InputFirewall {
 /// Understands "--dport 1:2", "--dports 1,2", "dport 1-2" and "dport { 1, 2-3 }".
 bool lists_ports(std::string_view rule, const RequiredPorts& ports) {
     std::string_view list = strings::trim_left(rule.substr(rule.find("dport")), "dports");
-    if (list.starts_with(" @")) {
-        return true;  // The contents of named sets are not listed.
+    if (list.starts_with(" @") || list.starts_with(" vmap")) {
+        return true;  // Named sets are not listed, and a map's verdicts are not followed.
     }
     list = list.substr(0, list.find_first_not_of("0123456789,:-{ "));
     return std::ranges::any_of(strings::split(list, ","), [&](std::string_view item) {
@@ -50,12 +52,37 @@ bool is_local_source(std::string_view word) {
            word.starts_with("10.88.");
 }
 
-bool opens_ports(std::string_view rule, const RequiredPorts& ports, const std::string& bridge) {
+/// Returns true if a rule with this word accepts no new connection of the protocol.
+bool excludes_new_connections(std::string_view word, std::string_view protocol) {
+    constexpr std::array kWords{
+        "policy",
+        "dnat",
+        "sport",
+        "--sport",
+        "--sports",
+        "pkttype",
+        "--pkt-type",
+        "igmp",
+        "esp",
+        "ah"
+    };
+    const std::string state = lower_case(word);
+    const bool is_reply =
+        (state.contains("established") || state.contains("related")) && !state.contains("new");
+    const bool is_other_protocol = (word == "tcp" || word == "udp") && word != protocol;
+    return is_reply || is_other_protocol || std::ranges::count(kWords, word) > 0;
+}
+
+bool opens_ports(
+    std::string_view rule, FirewallKind kind, const RequiredPorts& ports, const std::string& bridge
+) {
     if (rule.contains("dport")) {
         return rule.contains(ports.protocol) && lists_ports(rule, ports);
     }
-    // Otherwise, it must accept everything from a network or from an external interface.
+    // Otherwise, it must accept everything from a network or from an external interface. Rules that
+    // are written by hand have too many ways to say so, and count unless they clearly do not.
     bool selects_source = false;
+    bool may_admit = kind == FirewallKind::Iptables || kind == FirewallKind::Nftables;
     for (std::string_view word : strings::split(strings::trim(rule), " ")) {
         word = strings::trim(word, "\"");
         if (is_local_source(word) || word == bridge || word.contains("icmp")) {
@@ -63,8 +90,18 @@ bool opens_ports(std::string_view rule, const RequiredPorts& ports, const std::s
         }
         selects_source |=
             word == "-s" || word == "-i" || word == "saddr" || word.starts_with("iif");
+        may_admit &= !excludes_new_connections(word, ports.protocol);
     }
-    return selects_source;
+    return selects_source || may_admit;
+}
+
+/// Returns true for a rule of a chain to which INPUT jumps.
+bool is_in_input_subchain(std::string_view rule, std::string_view saved) {
+    const auto words = strings::split(rule, " ", 3);
+    return words.size() == 3 && words[0] == "-A" &&
+           std::ranges::any_of(strings::split(saved, "\n"), [&](std::string_view line) {
+               return line.starts_with("-A INPUT ") && line.ends_with(fmt::format(" {}", words[1]));
+           });
 }
 
 std::optional<InputFirewall> iptables_firewall(std::string_view saved) {
@@ -75,9 +112,10 @@ std::optional<InputFirewall> iptables_firewall(std::string_view saved) {
     const bool is_ufw = saved.contains("-j ufw-user-input");
     InputFirewall out{is_ufw ? FirewallKind::Ufw : FirewallKind::Iptables};
     for (const std::string_view line : strings::split(saved, "\n")) {
-        const bool is_input =
-            line.starts_with("-A INPUT ") || line.starts_with("-A ufw-user-input ");
         const bool accepts = line.ends_with("-j ACCEPT") || line.ends_with("-limit-accept");
+        const bool is_input = line.starts_with("-A INPUT ") ||
+                              line.starts_with("-A ufw-user-input ") ||
+                              (accepts && !is_ufw && is_in_input_subchain(line, saved));
         if (accepts && (is_input || (line.contains("dport") && !line.starts_with("-A DOCKER")))) {
             out.accepts.push_back(line);
         }
@@ -137,8 +175,8 @@ std::optional<InputFirewall> nftables_firewall(const std::vector<NftChain>& chai
                 return std::nullopt;  // The default zone accepts everything.
             }
             // firewalld also has accept rules for the interfaces of zones such as Docker's.
-            if (is_trusted ||
-                (line.contains(" accept") && (!is_firewalld || !line.contains("iif")))) {
+            const bool accepts = line.contains(" accept") || line.ends_with("\taccept");
+            if (is_trusted || (accepts && (!is_firewalld || !line.contains("iif")))) {
                 out.accepts.push_back(line);
             }
         }
@@ -198,7 +236,9 @@ std::optional<model::NodeProblem> closed_ports(
     std::vector<std::string> closed;
     std::vector<std::string> commands;
     for (const RequiredPorts& ports : required) {
-        const auto opens = [&](std::string_view rule) { return opens_ports(rule, ports, bridge); };
+        const auto opens = [&](std::string_view rule) {
+            return opens_ports(rule, firewall.kind, ports, bridge);
+        };
         if (std::ranges::none_of(firewall.accepts, opens)) {
             closed.push_back(fmt::format(
                 "{}/{} ({})", format_port_range(ports, '-'), ports.protocol, ports.purpose
