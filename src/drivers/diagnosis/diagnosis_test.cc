@@ -64,7 +64,7 @@ TEST(FirewallChecks, AHandWrittenRuleOpensThePortsUnlessItClearlyDoesNot) {
         const std::string input =
             "\tchain in {\n\t\ttype filter hook input priority 0; policy drop;";
         const std::string other = "\n\t}\n\tchain lan {\n\t\t" + rule + "\n\t}\n}\n";
-        return !firewall_fixes({"", "table inet f {\n" + input + other}).empty();
+        return firewall_fixes({"", "table inet f {\n" + input + other}).contains("dport 20000");
     };
     EXPECT_FALSE(is_blocked_by_nftables("accept"));
     EXPECT_FALSE(is_blocked_by_nftables("meta mark 0x00000001 accept"));
