@@ -48,6 +48,15 @@ bool has_unhealthy_service(const state::Snapshot& snapshot, const state::AllocVi
 
 }  // namespace
 
+bool has_failing_check(const state::AllocView& alloc) {
+    return std::ranges::any_of(alloc.task_states(), [](const auto& entry) {
+        const auto& trouble = entry.second.trouble;
+        return trouble && std::ranges::any_of(trouble->checks, [](const auto& check) {
+                   return check.ended.is_zero();
+               });
+    });
+}
+
 Serving serving_of(const state::Snapshot& snapshot, const state::AllocView& alloc, WallTime wall) {
     const model::TaskGroup& group = alloc.group();
     if (model::runs_to_completion(alloc.job(), group)) {
@@ -55,16 +64,10 @@ Serving serving_of(const state::Snapshot& snapshot, const state::AllocView& allo
     }
     const Duration proof = group.migrate ? group.migrate->min_healthy_time : Duration{};
     bool has_crashed = false;
-    bool has_failing_check = false;
     bool has_running_task = false;
     for (const auto& entry : alloc.task_states()) {
         const model::TaskState& task = entry.second;
         const auto spec = std::ranges::find(group.tasks, entry.first, &model::Task::name);
-        if (task.trouble) {
-            has_failing_check |= std::ranges::any_of(task.trouble->checks, [](const auto& check) {
-                return check.ended.is_zero();
-            });
-        }
         if (spec != group.tasks.end() && spec->lifecycle) {
             continue;
         }
@@ -75,7 +78,7 @@ Serving serving_of(const state::Snapshot& snapshot, const state::AllocView& allo
                        (task.state == "running" && has_failures && wall - task.started_at < proof);
     }
     const bool is_unhealthy = has_unhealthy_service(snapshot, alloc);
-    if ((has_crashed && !has_running_task) || (is_unhealthy && has_failing_check)) {
+    if ((has_crashed && !has_running_task) || (is_unhealthy && has_failing_check(alloc))) {
         return Serving::Down;
     }
     return has_crashed || is_unhealthy ? Serving::Doubtful : Serving::Presumably;

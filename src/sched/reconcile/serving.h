@@ -16,6 +16,9 @@ enum class Serving : unsigned char {
     Down
 };
 
+/// Returns true if a check keeps failing, or did when the allocation stopped.
+bool has_failing_check(const state::AllocView& alloc);
+
 Serving serving_of(const state::Snapshot& snapshot, const state::AllocView& alloc, WallTime wall);
 
 }  // namespace nl::sched

@@ -2,6 +2,7 @@
 
 #include "model/node_problems.h"
 #include "model/runs/steps.h"
+#include "sched/reconcile/serving.h"
 #include "server/backups/backup_jobs.h"
 #include "server/notifications/cluster_event_log.h"
 #include "server/verdicts/status_names.h"
@@ -38,15 +39,8 @@ bool goes_on(const model::Deployment& deployment) {
 }
 
 bool has_failing_check(const state::AllocView& alloc) {
-    if (alloc.row().task_states.is_uneventful() || alloc.terminal()) {
-        return false;
-    }
-    return std::ranges::any_of(alloc.task_states(), [](const auto& task) {
-        const auto& trouble = task.second.trouble;
-        return trouble && std::ranges::any_of(trouble->checks, [](const auto& check) {
-                   return check.ended.is_zero();
-               });
-    });
+    return !alloc.row().task_states.is_uneventful() && !alloc.terminal() &&
+           sched::has_failing_check(alloc);
 }
 
 /// Deployments report their own failures.

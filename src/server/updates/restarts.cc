@@ -39,7 +39,7 @@ struct GroupState {
     std::vector<state::AllocView> unreachable;
     /// Allocations that are stopping, or stopped without a healthy replacement yet.
     std::vector<state::AllocView> in_progress;
-    /// Replacements that were found healthy, and do not serve now.
+    /// Replacements that do not serve now, and for which the end of the restart does not wait.
     std::vector<state::AllocView> relapsed;
     sched::GroupCapacity capacity;
     /// A system job has no count, so `capacity` knows only the allocations that it was given.
@@ -92,6 +92,30 @@ bool is_dead_on_its_node(const state::Snapshot& snapshot, const state::AllocView
            node->scheduling_eligibility == model::NodeEligibility::Eligible;
 }
 
+/// Returns true if every allocation that a restart has replaced on this one's node was already
+/// failing a check, back to the last that ended for another reason. So no restart has broken it.
+bool was_failing_before_restarts(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+    std::map<Index, state::AllocView, std::greater<>> earlier;
+    for (const state::AllocView other :
+         snapshot.allocs_of_job(alloc.namespace_(), alloc.job_id())) {
+        if (other.node_id() == alloc.node_id() && other.task_group() == alloc.task_group() &&
+            other.create_index() < alloc.create_index()) {
+            earlier.emplace(other.create_index(), other);
+        }
+    }
+    bool was_failing = false;
+    for (const auto& [index, other] : earlier) {
+        if (!other.details().desired_transition.migrate.value_or(false)) {
+            break;
+        }
+        if (!sched::has_failing_check(other)) {
+            return false;
+        }
+        was_failing = true;
+    }
+    return was_failing;
+}
+
 Duration time_to_stop(const model::TaskGroup& group) {
     Duration out = group.shutdown_delay.value_or(Duration{});
     for (const model::Task& task : group.tasks) {
@@ -138,6 +162,13 @@ std::map<std::string, GroupState> groups_of(
         }
         const sched::Serving serving = alloc.terminal() ? sched::Serving::Presumably
                                                         : sched::serving_of(snapshot, alloc, wall);
+        const bool is_still_down =
+            serving == sched::Serving::Down && alloc.create_index() > restart.create_index;
+        if (state.is_per_node && is_still_down && was_failing_before_restarts(snapshot, alloc)) {
+            state.has_dead_node = true;
+            state.relapsed.push_back(alloc);
+            continue;
+        }
         const bool is_doubtful = serving != sched::Serving::Presumably;
         const bool is_well = !is_doubtful && state.capacity.add(snapshot, alloc, wall);
         state.serving += is_well ? 1 : 0;

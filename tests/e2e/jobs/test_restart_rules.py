@@ -1,4 +1,5 @@
 """`job restart` never makes a service worse, with a real agent. The unit tests of `outcome` and `server` try every combination."""
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -112,6 +113,27 @@ def test_an_unreachable_instance_goes_last():
         done = server.cli("job", "restart", "agent", check=False)
         assert done.returncode == 1 and "is not connected" in done.stderr
         api.wait_allocs("agent", lambda allocs: sorted(one["TaskStates"]["t"]["Restarts"] for one in allocs) == [0, 1, 1])
+
+
+def test_a_system_instance_that_hung_before_holds_up_no_other_node(tmp_path):
+    with Cluster() as cluster:
+        (server,) = cluster.start_servers(1)
+        names = [node.name for node in cluster.start_clients(3)]
+        api = server.api()
+        api.wait_leader()
+        api.wait("the nodes", "/v1/nodes", lambda found: [one["Status"] for one in found] == ["ready"] * 3)
+        for name in names:
+            (tmp_path / name / "up").mkdir(parents=True)
+        arguments = ["-m", "http.server", "-b", "${NOMAD_IP_p}", "-d", f"{tmp_path}/${{node.unique.name}}", "${NOMAD_PORT_p}"]
+        task = {"Name": "t", "Driver": "raw_exec", "Config": {"command": sys.executable, "args": arguments}}
+        service = {"Name": "agent", "Provider": "nomad", "PortLabel": "p", "Checks": [{"Type": "http", "Path": "/up/", "Interval": S, "Timeout": 20 * S}]}
+        group = {"Name": "g", "Update": {"MaxParallel": 0}, "Networks": [{"DynamicPorts": [{"Label": "p"}]}], "Tasks": [task], "Services": [service]}
+        api.put("/v1/jobs", {"Job": {"ID": "agent", "Type": "system", "TaskGroups": [group]}})
+        until("the checks", lambda: len(api.get("/v1/service/agent?healthy=true")) == 3)
+        (tmp_path / names[0] / "up").rmdir()
+        until("the failing check", lambda: len(api.get("/v1/service/agent?healthy=true")) == 2 and "degraded" in server.cli("top", check=False).stdout)
+        server.cli("job", "restart", "-rolling", "agent")
+        assert sorted(one["NodeName"] for one in api.get("/v1/job/agent/allocations")) == sorted(names * 2)
 
 
 def test_a_token_that_cannot_list_jobs_can_reschedule():
