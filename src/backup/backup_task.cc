@@ -64,7 +64,8 @@ private:
             packs_ = session_.facts.packs;
             Result<void> done = back_up(restic);
             if (!report_.backup_id.empty() && is_index_sound_) {
-                packs_ = {.digest = digest_of_packs()};
+                // Lost files may have returned meanwhile, so the next backup must look again.
+                packs_ = {.digest = has_found_loss_ ? packs_.digest : digest_of_packs()};
             }
             return done;
         }
@@ -473,7 +474,7 @@ private:
                 has_loss.error().message
             );
         } else if (has_loss.value_or(false)) {
-            packs_.may_have_loss = true;
+            packs_.may_have_loss = has_found_loss_ = true;
             host_.line(
                 "Warning: the store has lost data of this volume's earlier backups, so some of "
                 "them "
@@ -571,6 +572,7 @@ private:
     api::PackFacts& packs_;
     /// False if the index may list data that is gone, because it could not be repaired.
     bool is_index_sound_{true};
+    bool has_found_loss_{false};
     /// The volume's previous backup.
     std::string parent_;
     /// As in ResticSnapshot.

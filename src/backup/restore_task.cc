@@ -592,7 +592,8 @@ private:
         const bool has_commit = !last_commit_.is_zero() && !plan_.stops_at_backup;
         host_.line(
             "{}WAL that is damaged, or was written with another cluster's key: {}archives/{}. It "
-            "has reached {}.",
+            "has reached {}. If the database has run in that cluster since then, import its key "
+            "with `operator store key -import`, and restore again before you use the database.",
             api::kSkippedArchivesWarning,
             permit_.wal_directory,
             fmt::join(skipped_archives_, ", "),

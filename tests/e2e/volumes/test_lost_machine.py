@@ -271,7 +271,7 @@ def test_another_clusters_archive_is_skipped_but_a_damaged_one_is_not(installati
         assert error in restore_a_copy(code=1)
         damaged.write_bytes(intact)
     last = it.machine.run(BINARY, "volume", "restore", "-replace", database.volume).splitlines()[-1]
-    assert foreign in last and re.search(r"It has reached 20\d\d-", last), last
+    assert foreign in last and "operator store key -import" in last and re.search(r"It has reached 20\d\d-", last), last
     it.machine.cli("job", "start", "-detach", database.id)
     database.wait_ready()
     assert database.sql("select count(*) from orders") == "100"
