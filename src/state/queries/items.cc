@@ -8,6 +8,8 @@
 #include "model/runs/steps.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter_notes.h"
+#include "state/apply/applied_level.h"
+#include "state/features.h"
 #include "state/queries/attempts.h"
 #include "state/queries/instances.h"
 #include "state/tables.h"
@@ -163,12 +165,15 @@ std::vector<VersionOfJob> resumed_versions(const Tables& tables, const model::Jo
 /// Identifies an item of one version by its input and its index.
 using InputAndIndex = std::pair<std::string_view, std::uint32_t>;
 
-/// Returns the successes of the group's work that no later failure has overturned.
+/// Returns the successes of the group's work that no later attempt has overturned.
 std::map<InputAndIndex, const ItemRecord*> earlier_successes(
     const Tables& tables, const model::Job& job, const model::TaskGroup& group
 ) {
     const std::uint64_t work = work_hash(job, group);
     const std::vector<VersionOfJob> versions = resumed_versions(tables, job);
+    // Only the leader decides for a workflow. For other jobs, all servers must agree.
+    const bool heeds_interruptions =
+        model::is_workflow(job) || feature_level(tables) >= kArrayRepairsLevel;
     std::map<InputAndIndex, const ItemRecord*> out;
     for (const VersionOfJob& version : versions | std::views::reverse) {
         for (const ItemRecord& record : item_records(tables, job.namespace_, job.id, version)) {
@@ -176,8 +181,11 @@ std::map<InputAndIndex, const ItemRecord*> earlier_successes(
                 continue;
             }
             const InputAndIndex key{record.input, record.index};
-            // Other work may have overwritten the result.
-            if (record.group->work != work || model::is_failure(record.outcome)) {
+            const bool was_interrupted = heeds_interruptions && !record.started.is_zero() &&
+                                         record.outcome != ItemOutcome::Succeeded;
+            // Each of these may have overwritten the result.
+            if (record.group->work != work || model::is_failure(record.outcome) ||
+                was_interrupted) {
                 out.erase(key);
             } else if (record.outcome == ItemOutcome::Succeeded) {
                 out.insert_or_assign(key, &record);

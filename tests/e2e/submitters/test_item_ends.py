@@ -91,6 +91,17 @@ def test_running_a_cancelled_array_again_repeats_its_successful_items(agent, tmp
     assert (tmp_path / "starts").read_text().split().count("quick") == 2
 
 
+def test_resuming_repeats_an_item_whose_rerun_was_interrupted(agent, tmp_path):
+    job = detach(agent, "-each-line", "-", "-stdout", "out", "rm hang && sleep 1000; echo {}", input="result\n", cwd=tmp_path)
+    agent.api().wait("the run to end", f"/v1/job/{job}/run", lambda run: run["State"] == "succeeded")
+    (tmp_path / "hang").touch()
+    agent.cli("job", "again", "-all", "-detach", job)
+    until("the rerun", lambda: not (tmp_path / "hang").exists())
+    agent.cli("job", "stop", "-detach", job)
+    resumed = submit(agent, "-wait", "-resume", job)
+    assert (resumed.returncode, (tmp_path / "out").read_text()) == (0, "result\n"), resumed.stderr
+
+
 def test_an_array_ends_after_an_item_was_stopped_without_a_replacement(agent, tmp_path):
     job = detach(agent, "-each-line", "-", "test {} = quick || test -e repaired || sleep 1000", input="quick\nstuck\n", cwd=tmp_path)
     stuck = wait_items(agent, job, Succeeded=1, Running=1)["Items"][1]
