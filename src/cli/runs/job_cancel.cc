@@ -1,5 +1,6 @@
 #include "base/uuid.h"
 #include "cli/batch_queue/batch_queue.h"
+#include "cli/cluster/member_sign_in.h"
 #include "cli/context.h"
 
 namespace nl::cli {
@@ -59,6 +60,11 @@ Result<int> run_job_cancel(Context& context) {
             return context.usage_error(stop.error().message);
         }
         if (!context.flags().given("version")) {
+            // A member's job has no cleanup steps, and `job start` continues only a stopped one.
+            NL_TRY(Api* const api, stop->api());
+            if (is_team_member(*api)) {
+                return stop->run();
+            }
             NL_TRY(const bool was_running, cancel_run(*stop, id, {}));
             if (was_running) {
                 return 0;

@@ -37,6 +37,10 @@ Result<int> run_job_wait(Context& context, Api& api) {
     // A mistyped ID must not be reported only after hours of waiting for the jobs before it.
     std::vector<SubmittedJob> jobs;
     for (const std::string& typed : context.arguments()) {
+        // A failed submission prints no ID, and an empty prefix would match any job.
+        if (typed.empty()) {
+            return context.usage_error("A job's ID is empty, so its submission may have failed");
+        }
         api.use_namespace(scope);
         NL_TRY(SubmittedJob job, find_awaited_job(context, api, typed));
         if (std::ranges::none_of(jobs, [&](const SubmittedJob& other) {

@@ -51,6 +51,19 @@ def test_wait_returns_the_first_failure_and_logs_prints_one_item(lab):
     assert job(lab, f"logs -raw -stderr {bad}").stdout.count("trouble") == 3
 
 
+def test_wait_refuses_the_empty_id_of_a_failed_submission(lab):
+    assert "is empty" in job(lab, "wait ''", code=2).stderr
+
+
+def test_start_continues_a_cancelled_array(lab):
+    name = lab.detach("one", f"-each '*.csv' 'touch {{}}.began; {UNTIL_GO}'")
+    until("an item", (lab.home / "a.csv.began").exists)
+    job(lab, f"cancel {name}")
+    lab.sh("one", "touch go")
+    job(lab, f"start -detach {name}")
+    assert "3 of 3 items succeeded" in job(lab, f"wait {name}").stderr
+
+
 def test_wait_takes_a_workflow_and_refuses_a_service(lab):
     task = 'task "t" {\n driver = "exec"\n run = "%s"\n}\n'
     steps = f'group "a" {{\n{task % "true"}}}\ngroup "b" {{\n after = ["a"]\n{task % "true"}}}\n'
