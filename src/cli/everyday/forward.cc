@@ -4,7 +4,6 @@
 #include "cli/usage/usage_errors.h"
 
 namespace nl::cli {
-namespace {
 
 std::vector<std::string> given_values(const Context& context, const FlagSpec& flag) {
     switch (flag.kind) {
@@ -21,8 +20,6 @@ std::vector<std::string> given_values(const Context& context, const FlagSpec& fl
     }
     NL_UNREACHABLE();
 }
-
-}  // namespace
 
 std::vector<FlagSpec> flags_of_command(const Registry& registry, std::string_view path) {
     const Command* command = registry.find(path);

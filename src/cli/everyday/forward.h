@@ -9,6 +9,9 @@
 
 namespace nl::cli {
 
+/// Returns the values of a flag that the user has given, in a form that the flag accepts.
+std::vector<std::string> given_values(const Context& context, const FlagSpec& flag);
+
 /// Returns the flags of the command `path`, which must be registered already.
 std::vector<FlagSpec> flags_of_command(const Registry& registry, std::string_view path);
 

@@ -276,6 +276,7 @@ Result<int> run_exec(Context& context, Api& api) {
     if (command.empty()) {
         command.emplace_back("/bin/sh");
     }
+    NL_TRY_VOID(check_compose_project_name(context, target));
     NL_TRY_VOID(add_group_flag(context, target));
     NL_TRY(const JobService service, choose_exec_service(context, target));
     NL_TRY(const auto instance, find_running_instance(context, api, target, service));

@@ -2,6 +2,9 @@
 
 #include "base/letters.h"
 #include "base/shell_quote.h"
+#include "cli/everyday/forward.h"
+#include "compose/reading/env_file.h"
+#include "io/files.h"
 
 #include <algorithm>
 
@@ -12,24 +15,50 @@ bool job_has_service(Doc job, const std::string& name) {
     return !find_services(job, name).empty();
 }
 
-/// Returns COMPOSE_PROJECT_NAME if it is set to another project than `job`, and otherwise "".
+/// Returns COMPOSE_PROJECT_NAME, from the environment or else from `.env`, if it names another
+/// project than `job`. Otherwise returns "".
 std::string other_compose_project(const Context& context, const std::string& job) {
-    const auto without_separators = [](std::string name) {
-        std::erase_if(name, [](char c) { return c == '-' || c == '_' || c == '.'; });
-        return lower_case(name);
+    constexpr std::string_view kVariable = "COMPOSE_PROJECT_NAME";
+    const auto lookup = [&](std::string_view name) {
+        return context.env().variable(std::string(name));
     };
-    const std::string name = context.env().variable("COMPOSE_PROJECT_NAME").value_or("");
+    const auto entries = compose::read_env_file(
+        io::read_user_text(".env").value_or(""), ".env", lookup, [](int, std::string_view) {}
+    );
+    std::string name;
+    for (const compose::EnvEntry& entry : entries.value_or(std::vector<compose::EnvEntry>())) {
+        name = entry.name == kVariable ? entry.value.value_or("") : name;
+    }
+    name = lookup(kVariable).value_or(name);
+    const auto without_separators = [](std::string text) {
+        std::erase_if(text, [](char c) { return c == '-' || c == '_' || c == '.'; });
+        return lower_case(text);
+    };
     return without_separators(name) == without_separators(job) ? "" : name;
 }
 
-/// Returns the command line with the job's name inserted.
+std::string address_without_password(std::string address) {
+    if (const std::size_t at = address.find('@');
+        at != std::string::npos && address.contains("://")) {
+        const std::size_t host = address.find("://") + 3;
+        address.erase(host, at < host ? 0 : at + 1 - host);
+    }
+    return address;
+}
+
+/// Returns the command line with the job's name inserted, and without secrets. The other flags
+/// stay, because without them it could change another cluster, another namespace or more tasks.
 std::string command_naming_job(const Context& context, const std::string& job) {
-    std::string out = fmt::format("{} {}", context.program(), context.command().path);
-    // A token must not be printed.
-    for (const FlagSpec& flag : context.command().flags) {
-        if (flag.kind == FlagKind::Bool && context.flags().given(flag.name) &&
-            context.on(flag.name)) {
+    const Command& command = context.command();
+    std::string out = fmt::format("{} {}", context.program(), command.path);
+    for (const FlagSpec& flag : command.flags + general_flags(command.family)) {
+        if (!context.flags().given(flag.name) || flag.name.ends_with("token")) {
+            continue;
+        }
+        for (const std::string& value : given_values(context, flag)) {
+            const bool is_switched_on = flag.kind == FlagKind::Bool && context.on(flag.name);
             out += " -" + flag.name;
+            out += is_switched_on ? "" : "=" + shell_word(address_without_password(value));
         }
     }
     out += " " + shell_word(job);
@@ -39,14 +68,18 @@ std::string command_naming_job(const Context& context, const std::string& job) {
     return out;
 }
 
+std::string command_naming_target(const Context& context, const CommandTarget& target) {
+    // The job's name alone would select its service of that name.
+    const bool is_service_name =
+        context.command().path == "restart" && context.arguments().empty() &&
+        std::ranges::count(list_services(target.job), target.id, &JobService::name) > 0;
+    std::string out = command_naming_job(context, target.id);
+    return is_service_name ? out.insert(context.program().size(), " job") : out;
+}
+
 std::string cluster_description(const Api& api) {
     const ApiSettings& settings = api.settings();
-    std::string out = settings.address;
-    // An address may contain a password.
-    if (const std::size_t at = out.find('@'); at != std::string::npos && out.contains("://")) {
-        const std::size_t host = out.find("://") + 3;
-        out.erase(host, at < host ? 0 : at + 1 - host);
-    }
+    std::string out = address_without_password(settings.address);
     if (!settings.region.empty()) {
         out += ", region " + settings.region;
     }
@@ -246,30 +279,29 @@ Result<CommandTarget> TargetResolver::resolve(const TargetRule& rule) {
     return out;
 }
 
+Result<void> check_compose_project_name(const Context& context, const CommandTarget& target) {
+    const std::string other =
+        target.is_inferred && target.project ? other_compose_project(context, target.id) : "";
+    if (other.empty()) {
+        return {};
+    }
+    return failure(
+        "COMPOSE_PROJECT_NAME is \"{0}\", but this directory's job is \"{1}\", so name the job.\n"
+        "For \"{0}\": {2}\nFor \"{1}\": {3}",
+        other,
+        target.id,
+        command_naming_job(context, other),
+        command_naming_target(context, target)
+    );
+}
+
 Result<void> announce_change(
     const Context& context, Api& api, const CommandTarget& target, std::string_view doing
 ) {
     if (!target.is_inferred || !target.project) {
         return {};
     }
-    // The job's name alone would select its service of that name.
-    const bool is_service_name =
-        context.command().path == "restart" && context.arguments().empty() &&
-        std::ranges::count(list_services(target.job), target.id, &JobService::name) > 0;
-    const std::string for_target =
-        is_service_name ? fmt::format("{} job restart {}", context.program(), shell_word(target.id))
-                        : command_naming_job(context, target.id);
-    if (const std::string other = other_compose_project(context, target.id); !other.empty()) {
-        return failure(
-            "COMPOSE_PROJECT_NAME is \"{0}\", but this directory's job is \"{1}\", so name the "
-            "job.\n"
-            "For \"{0}\": {2}\nFor \"{1}\": {3}",
-            other,
-            target.id,
-            command_naming_job(context, other),
-            for_target
-        );
-    }
+    NL_TRY_VOID(check_compose_project_name(context, target));
     NL_TRY(const std::string preview, preview_of_branch(api, *target.project));
     if (!preview.empty()) {
         return failure(
@@ -277,7 +309,7 @@ Result<void> announce_change(
             "For the main job: {}",
             preview,
             command_naming_job(context, preview),
-            for_target
+            command_naming_target(context, target)
         );
     }
     context.ui().warn(fmt::format("{} job \"{}\" on {}", doing, target.id, cluster_description(api))

@@ -66,6 +66,9 @@ private:
 /// job whose ID starts with it counts too.
 Result<Value> find_job_entry(Api& api, const std::string& id, bool allows_prefix = false);
 
+/// Fails if the job was inferred, and Compose would have chosen another project.
+Result<void> check_compose_project_name(const Context& context, const CommandTarget& target);
+
 /// Call it before a change. It names an inferred job and its cluster on standard error, as in
 /// "Restarting web of job…". It fails if the user may mean the branch's preview instead.
 Result<void> announce_change(

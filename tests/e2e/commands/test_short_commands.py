@@ -171,6 +171,15 @@ def test_another_compose_project_name_changes_nothing(shop, monkeypatch):
     assert not shop.run("ps").stderr
 
 
+def test_a_copy_s_env_file_protects_the_original_and_the_advice_keeps_the_flags(agent, tmp_path):
+    project = Project(agent, tmp_path, "original", group("db"))
+    (tmp_path / ".env").write_text("STAGE=copy\nCOMPOSE_PROJECT_NAME=shop-${STAGE}\n")
+    said = project.refused("down", "-namespace", "default", "-token", "hush", "-volumes", "-yes")
+    assert "down -volumes -yes -namespace=default shop-copy" in said and "hush" not in said and not project.job()["Stop"]
+    assert "exec original db true" in project.refused("exec", "db", "true")
+    project.run("exec", "original", "db", "true")
+
+
 def test_restarting_a_stopped_service_fails_and_a_prefix_still_stops_a_job(agent, tmp_path):
     project = Project(agent, tmp_path, "forum", group("web") + group("mailer", more="count = 0\n"))
     assert "job scale forum mailer 1" in project.refused("restart", "mailer")
