@@ -38,6 +38,20 @@ bool builds_dockerfile(
     });
 }
 
+bool has_input_within(Duration timeout) {
+    pollfd input{.fd = STDIN_FILENO, .events = POLLIN, .revents = 0};
+    return ::poll(&input, 1, static_cast<int>(timeout.ms())) != 0;
+}
+
+/// Input that arrives before the question is meant for a later command, and a read would stop a
+/// process that is in the terminal's background.
+bool can_ask_at_terminal(const Environment& environment) {
+    const pid_t foreground = ::tcgetpgrp(STDIN_FILENO);
+    const bool is_in_background = foreground > 0 && foreground != ::getpgrp();
+    return environment.in_is_terminal && environment.err_is_terminal && !is_in_background &&
+           !has_input_within({});
+}
+
 /// Returns nullopt if nobody answers.
 Result<std::optional<bool>> ask_for_compose(
     const Context& context, const std::string& file, const std::string& dockerfile
@@ -52,14 +66,11 @@ Result<std::optional<bool>> ask_for_compose(
         context.env().err(fmt::format(
             "Deploy the whole Compose project (y), or only the {} (n)? [Y/n] ", dockerfile
         ));
-        pollfd answer{.fd = STDIN_FILENO, .events = POLLIN, .revents = 0};
-        if (i == 0 && ::poll(&answer, 1, static_cast<int>(kComposeAnswerTimeout.ms())) == 0) {
+        const auto line =
+            has_input_within(kComposeAnswerTimeout) ? context.env().read_line() : std::nullopt;
+        if (!line) {
             context.env().err("\n");
             return std::nullopt;
-        }
-        const auto line = context.env().read_line();
-        if (!line) {
-            break;
         }
         if (expr::contains_match(*line, R"((?i)\A\s*(y|yes|c|compose)?\s*\z)")) {
             return true;
@@ -111,7 +122,7 @@ Result<std::string> choose_compose_or_dockerfile(
             return "";
         }
     }
-    if (context.env().in_is_terminal && context.env().err_is_terminal && !context.on("output")) {
+    if (can_ask_at_terminal(context.env()) && !context.on("output")) {
         NL_TRY(const std::optional<bool> answer, ask_for_compose(context, file, dockerfile));
         if (answer) {
             options.compose = *answer;

@@ -3,7 +3,9 @@
 import json
 import os
 import pty
+import select
 import subprocess
+import termios
 
 import pytest
 from compose_site import docker_site
@@ -86,10 +88,17 @@ def test_the_first_deployment_chooses_between_a_dockerfile_and_its_compose_file(
     assert "-compose" not in host.deploy(blog).stderr and groups("blog") == ["db", "web"]
 
     keyboard, terminal = pty.openpty()
-    os.write(keyboard, b"what?\ny\n")
     words = [*server.before, BINARY, "deploy", str(project("wiki"))]
-    assert subprocess.run(words, env=server.environment, stdin=terminal, stderr=terminal, timeout=3 * DEADLINE, check=False).returncode == 0
-    assert b"[Y/n]" in os.read(keyboard, 1 << 16) and groups("wiki") == ["db", "web"]
+    with subprocess.Popen(words, env=server.environment, stdin=terminal, stderr=terminal) as asking:
+        until("the question", lambda: select.select([keyboard], [], [], 0)[0] and b"[Y/n]" in os.read(keyboard, 1 << 16))
+        os.write(keyboard, b"what?\ny\n")
+        assert asking.wait(3 * DEADLINE) == 0 and groups("wiki") == ["db", "web"]
+
+    os.write(keyboard, b"the script's next line\n")
+    words = [*server.before, BINARY, "deploy", "-port", "0", str(project("script"))]
+    subprocess.run(words, env=server.environment, stdin=terminal, stderr=terminal, timeout=3 * DEADLINE, check=True)
+    assert select.select([terminal], [], [], 0)[0] and os.read(terminal, 99) == b"the script's next line\n" and len(groups("script")) == 1
+    termios.tcflush(keyboard, termios.TCIFLUSH)
 
     words = [*server.before, BINARY, "deploy", "-port", "0", str(project("forum"))]
     assert subprocess.run(words, env=server.environment, stdin=terminal, stderr=terminal, timeout=30 + 3 * DEADLINE, check=False).returncode == 0
