@@ -2,6 +2,7 @@
 
 #include "cli/follow/log_relay.h"
 #include "cli/requests/wait.h"
+#include "drivers/programs/launcher.h"
 #include "io/spawn.h"
 #include "model/runs/node_faults.h"
 #include "model/runs/submitter_notes.h"
@@ -24,16 +25,32 @@ constexpr Duration kSessionRenewalInterval = seconds(30);
 /// This much input fits into the command's pipe, so it has arrived if the connection has lasted.
 constexpr std::int64_t kDeliveredInputBytesMax = 32 << 10;
 constexpr Duration kInputDeliveredWithin = seconds(2);
-/// An offset is valid only until the first rotation of a log.
-constexpr std::size_t kLogOffsetMax = 8U << 20;
+/// The node adds at most this much of its own to a log.
+constexpr std::size_t kNodeRemarkBytesMax = 16U << 10;
+
+/// Returns true if a whole log of this size ends where the node stops copying.
+bool may_be_cut_off(std::size_t size) {
+    return size >= launcher::kSessionCopyBytesMax &&
+           size - launcher::kSessionCopyBytesMax < kNodeRemarkBytesMax;
+}
+
+std::unexpected<Error> output_was_cut_off() {
+    return failure(
+        "the connection has broken after more than {} MiB of output, so the rest is lost: let the "
+        "command write to a file instead",
+        launcher::kSessionCopyBytesMax >> 20
+    );
+}
 
 bool has_allocation_ended(Doc alloc) {
     const std::string status = alloc["ClientStatus"].text();
     return status == "complete" || status == "failed" || status == "lost";
 }
 
-LogSink skipping_sink(std::size_t count, LogSink sink) {
-    return [count, sink = std::move(sink)](std::string_view bytes) mutable {
+/// `total` counts all bytes, and must outlive the result.
+LogSink skipping_sink(std::size_t count, std::size_t& total, LogSink sink) {
+    return [count, &total, sink = std::move(sink)](std::string_view bytes) mutable {
+        total += bytes.size();
         const std::size_t skipped = std::min(count, bytes.size());
         count -= skipped;
         sink(bytes.substr(skipped));
@@ -105,8 +122,10 @@ Result<void> SessionLink::follow_to_end() {
     const WallTime detached = env.now();
     // The lender is killed both when its task ends and when its agent stops.
     if (attached && (lender_code_ == 0 || !wait_for_end(kTaskEndReportedWithin).is_null())) {
-        print_rest_of_logs();
-        return {};
+        return print_rest_of_logs();
+    }
+    if (std::ranges::max(received_) >= launcher::kSessionCopyBytesMax) {
+        return output_was_cut_off();
     }
     const bool has_all_input = input_ended_ && input_bytes_ <= kDeliveredInputBytesMax &&
                                detached - *input_ended_ >= kInputDeliveredWithin;
@@ -127,6 +146,7 @@ Result<void> SessionLink::follow_to_end() {
 
 Result<void> SessionLink::follow_logs() {
     const Environment& env = context_->env();
+    std::array<std::size_t, 2> sizes{};
     std::optional<LogRelay> relay;
     const std::string renewal = fmt::format("[\"{}\",\"renew\"]", model::kAttachCommand);
     WallTime renewed = env.now();
@@ -140,13 +160,14 @@ Result<void> SessionLink::follow_logs() {
                 api_->settings(),
                 alloc_,
                 "run",
-                skipping_sink(received_[0], env.out),
-                skipping_sink(received_[1], env.err)
+                skipping_sink(received_[0], sizes[0], env.out),
+                skipping_sink(received_[1], sizes[1], env.err)
             );
         }
         if (alloc && has_allocation_ended(*alloc)) {
             NL_TRY_VOID_OR(relay->finish(), "cannot read the command's output");
-            return {};
+            return std::ranges::any_of(sizes, may_be_cut_off) ? output_was_cut_off()
+                                                              : Result<void>();
         }
         if (alloc && env.now() - renewed >= kSessionRenewalInterval &&
             execute(renewal, system_terminal(), {.interactive = false})) {
@@ -161,11 +182,11 @@ Result<void> SessionLink::follow_logs() {
 }
 
 /// The node adds its own remarks there, such as of processes that it has killed.
-void SessionLink::print_rest_of_logs() {
+Result<void> SessionLink::print_rest_of_logs() {
     const Environment& env = context_->env();
     for (const bool is_error : {false, true}) {
         const std::size_t offset = received_.at(is_error ? 1 : 0);
-        if (offset > kLogOffsetMax || (!is_error && lender_code_ == 0)) {
+        if (offset >= launcher::kSessionCopyBytesMax || (!is_error && lender_code_ == 0)) {
             continue;
         }
         const Query query{
@@ -176,9 +197,14 @@ void SessionLink::print_rest_of_logs() {
             {"plain", "true"}
         };
         const ApiPath path{"client", "fs", "logs", alloc_};
-        (is_error ? env.err
-                  : env.out)(for_display(expect_ok(api_->exchange("GET", path, query, ""))).body);
+        const std::string rest =
+            for_display(expect_ok(api_->exchange("GET", path, query, ""))).body;
+        (is_error ? env.err : env.out)(rest);
+        if (lender_code_ != 0 && may_be_cut_off(offset + rest.size())) {
+            return output_was_cut_off();
+        }
     }
+    return {};
 }
 
 JobGuard::JobGuard(const Context& context, std::int64_t number) {

@@ -38,7 +38,7 @@ private:
     /// Returns the allocation if it ends in time, or null.
     Value wait_for_end(Duration timeout);
     Result<void> follow_logs();
-    void print_rest_of_logs();
+    Result<void> print_rest_of_logs();
 
     const Context* context_;
     Api* api_;

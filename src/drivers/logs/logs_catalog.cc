@@ -86,11 +86,13 @@ std::int64_t bytes_in(const std::string& kept, const std::vector<std::string>& t
     return bytes;
 }
 
+bool has_brief_retention(const protocol::KeptLogs& about) {
+    return about.keep_for && *about.keep_for <= LogCatalog::kBriefRetention && about.keep_runs == 0;
+}
+
 /// A full disk does not override what a job has asked for, as it does the node's defaults.
 bool has_own_retention(const protocol::KeptLogs& about) {
-    const bool is_brief =
-        about.keep_for && *about.keep_for <= LogCatalog::kBriefRetention && about.keep_runs == 0;
-    return (about.keep_for || about.keep_runs) && !is_brief;
+    return (about.keep_for || about.keep_runs) && !has_brief_retention(about);
 }
 
 }  // namespace
@@ -249,9 +251,15 @@ std::vector<Uuid> LogCatalog::unwanted(WallTime now, std::int64_t bytes_max) con
     std::vector<RetainedLog> wanted;
     std::vector<std::pair<Uuid, bool>> all;
     const bool frees_disk = bytes_max < rules_.keep_bytes;
+    const bool lacks_room = retained_bytes_ > bytes_max || retained_.size() > kKeptMax;
     // Newest first.
     for (auto at = order_.rbegin(); at != order_.rend(); ++at) {
         const protocol::KeptLogs& about = retained_.at(at->second);
+        // Logs that would soon be deleted anyway must not displace any others.
+        if (lacks_room && has_brief_retention(about)) {
+            all.emplace_back(at->second, false);
+            continue;
+        }
         const std::string& job = about.parent_id.empty() ? about.job_id : about.parent_id;
         const std::int64_t run = ++runs[{about.namespace_, job}];
         const bool by_rule = run <= about.keep_runs.value_or(rules_.keep_runs) ||

@@ -415,9 +415,14 @@ TEST_F(LogsTest, AFullDiskSparesTheLogsThatAJobAskedToKeep) {
     EXPECT_THAT(catalog.prune(kLogsNow, everything, 6), ElementsAre(kMiddle));
 }
 
-TEST_F(LogsTest, AFullDiskDoesNotSpareLogsThatWouldSoonBeDeleted) {
+TEST_F(LogsTest, AFullDiskFirstTakesLogsThatWouldSoonBeDeleted) {
     LogCatalog catalog(root_.string(), {});
     ASSERT_TRUE(catalog.open());
+    const Uuid result = Uuid::derived(kOldest, 1);
+    make_alloc(result);
+    write(result, "t.stdout.0", "42\n");
+    catalog.begin(about(result));
+    EXPECT_TRUE(catalog.keep(result, kLogsNow - seconds(1)));
     make_alloc(kOldest);
     write(kOldest, "t.stdout.0", "hello\n");
     protocol::KeptLogs logs = about(kOldest);
@@ -430,7 +435,7 @@ TEST_F(LogsTest, AFullDiskDoesNotSpareLogsThatWouldSoonBeDeleted) {
         [](const Uuid&, const auto&, std::int64_t) { return true; }
     };
     EXPECT_THAT(catalog.prune(kLogsNow, everything), IsEmpty());
-    EXPECT_THAT(catalog.prune(kLogsNow, everything, 6), ElementsAre(kOldest));
+    EXPECT_THAT(catalog.prune(kLogsNow, everything, 3), ElementsAre(kOldest));
 }
 
 TEST_F(LogsTest, LogsThatWereNotSentWaitWithinTheirBound) {

@@ -86,7 +86,7 @@ bool write_to_stream(int stream, std::string_view bytes, int fifo) {
     return true;
 }
 
-/// The log gets every byte first, so a client can continue there after those that it has received.
+/// The log gets the bytes first, so a client can continue there after those that it has received.
 [[noreturn]] void copy_output(int source, int log, int session, int fifo) {
     sigset_t all;
     sigfillset(&all);
@@ -94,10 +94,17 @@ bool write_to_stream(int stream, std::string_view bytes, int fifo) {
     fcntl(session, F_SETFL, O_NONBLOCK);
     std::string buffer(kCopyBytes, '\0');
     bool is_connected = true;
+    std::size_t room = kSessionCopyBytesMax;
     for (ssize_t size = 0; (size = read(source, buffer.data(), buffer.size())) > 0;) {
         const std::string_view bytes(buffer.data(), static_cast<std::size_t>(size));
-        write_to_stream(log, bytes, -1);
+        const std::string_view copy = is_connected ? bytes.substr(0, room) : bytes;
+        write_to_stream(log, copy, -1);
+        room -= is_connected ? copy.size() : 0;
         is_connected = is_connected && write_to_stream(session, bytes, fifo);
+        if (!is_connected && room == 0) {
+            // The output cannot reach anybody, so the command gets a broken pipe.
+            break;
+        }
     }
     _exit(0);
 }

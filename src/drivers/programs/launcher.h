@@ -60,6 +60,10 @@ inline constexpr const char* kSharesStdout = "NL_SHARES_STDOUT";
 inline constexpr const char* kSession = "NL_SESSION";
 /// Not empty if the command's output also goes to the logs, so that it can outlast its session.
 inline constexpr const char* kOutlastsSession = "NL_OUTLASTS_SESSION";
+/// A stream that reaches this size while its client is connected is not copied to the log any
+/// further, because piped data would fill the node's disk. It is below the size of a log file, so
+/// that offsets stay valid.
+inline constexpr unsigned kSessionCopyBytesMax = 8U << 20;
 /// Repeated, with the parts of a script that takes the place of the command's first word.
 inline constexpr const char* kScript = "NL_SCRIPT";
 

@@ -115,6 +115,19 @@ def test_srun_keeps_its_output_and_exit_code_across_a_restart(lab):
             client.kill()
 
 
+def test_srun_stores_little_of_piped_data_and_reports_its_loss_at_a_restart(lab):
+    line = f"exec srun -w gpu2 sh -c 'head -c 12M /dev/zero; echo $NOMAD_JOB_ID; {GATE}; echo after'"
+    with subprocess.Popen(lab.login("one", line), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as client:
+        try:
+            name = client.stdout.readline()[12 << 20:].strip()
+            assert lines_of(lab, f"nomad-lite alloc logs -job {name} | wc -c") == [str(8 << 20)]
+            lab.run("systemctl", "restart", "nomad-lite")
+            assert "the rest is lost" in client.communicate(timeout=2 * DEADLINE * slowdown())[1] and client.returncode == 1
+            lab.wait_for_team("gpu2")
+        finally:
+            client.kill()
+
+
 def test_srun_takes_its_job_along_when_its_reader_leaves(lab):
     assert lab.sh("one", "srun yes | head -n 1").stdout == "y\n"
     wait_for_lines(lab, "squeue -h")
