@@ -124,6 +124,13 @@ bool declines_gpus(const Request& request) {
                                  options.has("gpus-per-node"));
 }
 
+/// Returns true if a node without free cards is otherwise as large as `largest`.
+bool has_equal_without_gpus(const Node& largest, const std::vector<Node>& nodes) {
+    auto size = size_of_node(largest);
+    std::get<2>(size) = 0;
+    return std::ranges::count(nodes, size, size_of_node) > 0;
+}
+
 /// Returns the first of the request's partitions that is a pool or a declared name, or "".
 std::string known_partition(const Request& request, const Cluster& cluster) {
     for (const std::string& name : split_list(request.options.text("partition"))) {
@@ -331,7 +338,9 @@ Result<Placement> place(
         // Otherwise the job waits until the cards that it has asked for are free.
         const bool has_enough =
             count_cards(variants_among(largest.exclusive_gpus, model)) >= request.gpus;
-        if (has_enough && !declines_gpus(request)) {
+        // Cards that the job has not asked for must not keep it off such a node.
+        const bool fits_without = request.gpus == 0 && has_equal_without_gpus(largest, left);
+        if (has_enough && !declines_gpus(request) && !fits_without) {
             out.gpus = request_all_gpus(largest, model, left);
         }
     }

@@ -124,6 +124,29 @@ TEST(Slurm, AStepSharesItsCardsIfTheEnvironmentSaysSo) {
     EXPECT_FALSE(read_step(options, job).value().has_own_gpus);
 }
 
+TEST(Slurm, AnOverlappingStepKeepsTheCardThatItsScriptChose) {
+    const std::vector<std::string> words{"--overlap", "-G1", "a"};
+    const StringMap job{
+        {"SLURM_CPUS_ON_NODE", "4"}, {"SLURM_GPUS_ON_NODE", "2"}, {"CUDA_VISIBLE_DEVICES", "1"}
+    };
+    const Step step = read_step(parse_options("srun", words).value(), job).value();
+    EXPECT_EQ(task_gpu_variables(step, {0}, 0).at("CUDA_VISIBLE_DEVICES"), "1");
+}
+
+TEST(Slurm, AnExclusiveJobTakesNoCardsThatWouldKeepItOffAnEqualNode) {
+    const auto cards = [](const std::vector<std::string>& words, std::int64_t other_cpus) {
+        const Map<std::int64_t> two{{"nvidia/gpu/A100", 2}};
+        Cluster cluster;
+        cluster.nodes.push_back({.name = "a", .cpus = 8, .gpus = two, .exclusive_gpus = two});
+        cluster.nodes.push_back({.name = "b", .cpus = other_cpus});
+        const Request request = read_request(parse_options("sbatch", words).value()).value();
+        return place(request, "", cluster).value().gpu_count();
+    };
+    EXPECT_EQ(cards({"--exclusive"}, 8), 0);
+    EXPECT_EQ(cards({"--exclusive"}, 4), 2);
+    EXPECT_EQ(cards({"--exclusive", "-G1"}, 8), 2);
+}
+
 TEST(Slurm, ADrainedNodeShowsItsReasonAndItsCards) {
     const Node node{
         .name = "a",

@@ -126,6 +126,12 @@ Result<Step> read_step(Options options, const StringMap& own) {
     NL_TRY(out.request, read_request(std::move(options)));
     const Request& request = out.request;
     const Options& given = request.options;
+    // A step that shares its cards reserves none, so the script can choose them.
+    if (auto chosen = split_list(text_of_variable(own, "CUDA_VISIBLE_DEVICES"));
+        given.has("overlap") && request.gpus > 0 && std::ssize(chosen) >= request.gpus &&
+        chosen.size() < out.job_cards.size()) {
+        out.job_cards = std::move(chosen);
+    }
     if (asks_for_gpus(given)) {
         out.gpus = std::min<std::int64_t>(request.gpus, std::ssize(out.job_cards));
     } else if (!out.job_cards.empty() && given.has("gpu-bind")) {
