@@ -67,6 +67,9 @@ TEST(FirewallChecks, AHandWrittenRuleOpensThePortsUnlessItClearlyDoesNot) {
         return firewall_fixes({"", "table inet f {\n" + input + other}).contains("dport 20000");
     };
     EXPECT_FALSE(is_blocked_by_nftables("accept"));
+    EXPECT_FALSE(is_blocked_by_nftables("meta l4proto { tcp, udp } th dport > 1024 accept"));
+    EXPECT_FALSE(is_blocked_by_nftables("ip protocol . th dport { tcp . 1-65535, udp . 9 } accept")
+    );
     EXPECT_FALSE(is_blocked_by_nftables("meta mark 0x00000001 accept"));
     EXPECT_TRUE(is_blocked_by_nftables("ct state vmap { established : accept, invalid : drop }"));
     EXPECT_TRUE(is_blocked_by_nftables("type nat hook prerouting priority 0; policy accept;"));
