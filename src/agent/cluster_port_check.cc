@@ -63,6 +63,7 @@ std::vector<model::NodeProblem> ClusterPortCheck::problems(Instant now) {
     }
     drivers::MachineCheckOptions options;
     options.ports = {{port_, port_, "tcp", "nodes and servers"}};
+    options.ports.front().needs_certainty = true;
     options.bridge_name = "nomad";
     for (model::NodeProblem& problem : drivers::check_machine(options)) {
         if (problem.name == kClosedPortsProblem) {

@@ -67,12 +67,21 @@ TEST(FirewallChecks, AHandWrittenRuleOpensThePortsUnlessItClearlyDoesNot) {
         return firewall_fixes({"", "table inet f {\n" + input + other}).contains("dport 20000");
     };
     EXPECT_FALSE(is_blocked_by_nftables("accept"));
-    EXPECT_FALSE(is_blocked_by_nftables("meta l4proto { tcp, udp } th dport > 1024 accept"));
-    EXPECT_FALSE(is_blocked_by_nftables("ip protocol . th dport { tcp . 1-65535, udp . 9 } accept")
-    );
     EXPECT_FALSE(is_blocked_by_nftables("meta mark 0x00000001 accept"));
     EXPECT_TRUE(is_blocked_by_nftables("ct state vmap { established : accept, invalid : drop }"));
     EXPECT_TRUE(is_blocked_by_nftables("type nat hook prerouting priority 0; policy accept;"));
+}
+
+TEST(FirewallChecks, PortsThatCannotBeReadCauseAdviceButNoAlarm) {
+    const std::string head =
+        "table inet f {\n\tchain in {\n\t\ttype filter hook input priority 0; policy drop;\n\t\t";
+    for (const char* rule : {"tcp dport > 1024", "ip saddr . tcp dport { 10.0.0.2 . 4647 }"}) {
+        const FirewallListing listing{"", head + rule + " accept\n\t}\n}\n"};
+        RequiredPorts port{4647, 4647, "tcp", "nodes"};
+        EXPECT_EQ(firewall_problems(listing, {port}, "").size(), 1U) << rule;
+        port.needs_certainty = true;
+        EXPECT_TRUE(firewall_problems(listing, {port}, "").empty()) << rule;
+    }
 }
 
 TEST(FirewallChecks, TrustingTheBridgeInFirewalldOpensNoPorts) {

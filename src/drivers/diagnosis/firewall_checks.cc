@@ -28,9 +28,13 @@ struct InputFirewall {
 /// Understands "--dport 1:2", "--dports 1,2", "dport 1-2" and "dport { 1, 2-3 }".
 bool lists_ports(std::string_view rule, const RequiredPorts& ports) {
     std::string_view list = strings::trim_left(rule.substr(rule.find("dport")), "dports");
+    if (list.starts_with(" @") || list.starts_with(" vmap")) {
+        return true;  // Named sets are not listed, and a map's verdicts are not followed.
+    }
     list = list.substr(0, list.find_first_not_of("0123456789,:-{ "));
-    if (strings::trim(list, "{ ").empty() || rule.contains(" . ")) {
-        return true;  // Any other form may have them: a named set, a map, a comparison or a tuple.
+    const bool is_comparison_or_tuple = strings::trim(list, "{ ").empty() || rule.contains(" . ");
+    if (is_comparison_or_tuple && ports.needs_certainty) {
+        return true;
     }
     return std::ranges::any_of(strings::split(list, ","), [&](std::string_view item) {
         item = strings::trim(item, "{ -");

@@ -17,6 +17,8 @@ struct RequiredPorts {
     std::string protocol;
     /// Such as "the HTTP API".
     std::string purpose;
+    /// For an alarm, which must not be false: a rule whose ports cannot be read counts as open.
+    bool needs_certainty{};
 };
 
 struct FirewallListing {
