@@ -63,7 +63,7 @@ inline constexpr const char* kOutlastsSession = "NL_OUTLASTS_SESSION";
 /// A stream that reaches this size while its client is connected is not copied to the log any
 /// further, because piped data would fill the node's disk. It is below the size of a log file, so
 /// that offsets stay valid.
-inline constexpr unsigned kSessionCopyBytesMax = 8U << 20;
+inline constexpr unsigned kSessionCopyBytesMax = 1U << 20;
 /// Repeated, with the parts of a script that takes the place of the command's first word.
 inline constexpr const char* kScript = "NL_SCRIPT";
 

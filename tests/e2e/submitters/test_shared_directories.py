@@ -120,7 +120,7 @@ def test_srun_stores_little_of_piped_data_and_reports_its_loss_at_a_restart(lab)
     with subprocess.Popen(lab.login("one", line), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as client:
         try:
             name = client.stdout.readline()[12 << 20:].strip()
-            assert lines_of(lab, f"nomad-lite alloc logs -job {name} | wc -c") == [str(8 << 20)]
+            assert lines_of(lab, f"nomad-lite alloc logs -job {name} | wc -c") == [str(1 << 20)]
             lab.run("systemctl", "restart", "nomad-lite")
             assert "the rest is lost" in client.communicate(timeout=2 * DEADLINE * slowdown())[1] and client.returncode == 1
             lab.wait_for_team("gpu2")
