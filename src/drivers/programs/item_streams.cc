@@ -102,7 +102,7 @@ bool write_to_stream(int stream, std::string_view bytes, int fifo) {
         room -= is_connected ? copy.size() : 0;
         is_connected = is_connected && write_to_stream(session, bytes, fifo);
         if (!is_connected && room == 0) {
-            // The output cannot reach anybody, so the command gets a broken pipe.
+            // The client cannot get any more output, so the command gets a broken pipe.
             break;
         }
     }
