@@ -354,7 +354,7 @@ SpawnedChild spawn(const SpawnSpec& spec, const SpawnWith& with, SpawnFailure& f
     return child;
 }
 
-int signal_cgroups(const std::vector<std::string>& folders, int signal) {
+int signal_cgroups(const std::vector<std::string>& folders, int signal, pid_t except) {
     int reached = 0;
     for (const std::string& folder : folders) {
         const std::string path = folder + "/cgroup.procs";
@@ -364,7 +364,7 @@ int signal_cgroups(const std::vector<std::string>& folders, int signal) {
         }
         int pid = 0;
         while (std::fscanf(file, "%d", &pid) == 1) {
-            if (pid > 0 && kill(pid, signal) == 0) {
+            if (pid > 0 && pid != except && kill(pid, signal) == 0) {
                 ++reached;
             }
         }
@@ -388,6 +388,19 @@ static pid_t parent_of(pid_t pid) {
     const char* after_name = std::strrchr(text, ')');
     int parent = 0;
     return after_name != nullptr && std::sscanf(after_name, ") %*c %d", &parent) == 1 ? parent : 0;
+}
+
+pid_t first_process_in(const std::string& cgroup, pid_t child) {
+    FILE* file = std::fopen((cgroup + "/cgroup.procs").c_str(), "re");
+    if (file == nullptr) {
+        return child;
+    }
+    pid_t first = 0;
+    for (int pid = 0; first != child && std::fscanf(file, "%d", &pid) == 1;) {
+        first = pid == child || (first == 0 && parent_of(pid) == child) ? pid : first;
+    }
+    std::fclose(file);
+    return first == 0 ? child : first;
 }
 
 int signal_session(pid_t session, int signal) {

@@ -51,7 +51,9 @@ SpawnedChild spawn(const SpawnSpec& spec, const SpawnWith& with, SpawnFailure& f
 bool make_cgroups(const SpawnSpec& spec, SpawnFailure& failure);
 
 /// Sends a signal to every process of the control groups. Returns how many it reached.
-int signal_cgroups(const std::vector<std::string>& folders, int signal);
+int signal_cgroups(const std::vector<std::string>& folders, int signal, pid_t except = 0);
+/// Returns the supervisor's `child`, or its own child if it is a shim outside the control group.
+pid_t first_process_in(const std::string& cgroup, pid_t child);
 /// Sends a signal to every process of a session, found through /proc: for tasks without a control
 /// group. Sessions that the leader's children started are included: an OCI runtime runs the command
 /// of `exec` in one.

@@ -112,7 +112,14 @@ void Server::gate_spoke(Task& task) {
     }
 }
 
+void Server::signal_other_processes(Task& task) {
+    if (std::exchange(task.signal_others_at_ns, 0) != 0 && !task.cgroups.empty()) {
+        signal_cgroups({task.cgroups.front()}, SIGTERM, task.first_process);
+    }
+}
+
 bool Server::awaits_other_processes(Task& task) {
+    signal_other_processes(task);
     if (!task.is_interrupted || task.kill_signal != SIGTERM || signal_cgroups(task.cgroups, 0) == 0) {
         return false;
     }

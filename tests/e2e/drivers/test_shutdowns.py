@@ -117,10 +117,16 @@ def test_a_shutdown_sends_kill_signals_and_starts_spares_but_a_restart_does_neit
         # The start script ends at SIGTERM, while its program needs a moment to save its work.
         saving = noting_task("t", tmp_path / "early-main")["Config"]["args"][1].replace("trap '", "trap 'sleep 0.3; ")
         wrapped = {"Config": {"command": "/bin/sh", "args": ["-c", 'sh -c "$0"; echo ended', saving]}} if os.geteuid() == 0 else {}
-        for name, tasks in {"early": [noting_task("t", tmp_path / "early-main", wrapped), noting_task("side", tmp_path / "early-sidecar", SIDECAR | SIGNAL)],
+        # This script handles SIGTERM, and needs its child to save its work.
+        parent = noting_task("t", tmp_path / "parent", {"KillTimeout": 30 * 10**9})
+        parent["Config"]["args"][1] = parent["Config"]["args"][1].replace("trap '", "trap 'sleep 0.3; kill -HUP $!; wait $!; [ $? = 129 ] && ")
+        if os.geteuid() != 0:
+            parent = noting_task("t", tmp_path / "parent")
+        for name, tasks in {"parent": [parent, noting_task("side", tmp_path / "parent-sidecar", SIDECAR | SIGNAL)],
+                            "early": [noting_task("t", tmp_path / "early-main", wrapped), noting_task("side", tmp_path / "early-sidecar", SIDECAR | SIGNAL)],
                             "late": [noting_task("t", tmp_path / "late-main", SIGNAL), noting_task("side", tmp_path / "late-sidecar", SIDECAR)]}.items():
             server.api().put("/v1/jobs", {"Job": {"ID": name, "TaskGroups": [{"Name": "g", "Tasks": tasks}]}})
-        until("the tasks with sidecars", lambda: len(list(tmp_path.glob("*.up"))) == 5)
+        until("the tasks with sidecars", lambda: len(list(tmp_path.glob("*.up"))) == 7)
         cluster.start_clients(1)
         server.api().wait("two nodes", "/v1/nodes", lambda nodes: [one["Status"] for one in nodes] == ["ready"] * 2)
         node.terminate()
@@ -132,11 +138,12 @@ def test_a_shutdown_sends_kill_signals_and_starts_spares_but_a_restart_does_neit
         node.popen.terminate()
         server.api().wait_allocs("site", lambda found: [one["ClientStatus"] for one in found] == ["running"] * 2)
         until("the kill signal", (tmp_path / "signaled").exists)
-        until("a sidecar's main task to stop with it", lambda: stopped() >= {"early-main", "early-sidecar", "late-main"})
+        first = {"parent", "parent-sidecar", "early-main", "early-sidecar", "late-main"}
+        until("a sidecar's main task to stop with it", lambda: stopped() >= first)
         assert node.alive()
         (tmp_path / "saved").touch()
         node.popen.wait(DEADLINE)
-        assert stopped() == {"early-main", "early-sidecar", "late-main"}
+        assert stopped() == first
         state.write_text("running\n")
         node.start()
         until("the interrupted task to run again", lambda: printed(server, "slow", "up") == 2)
