@@ -8,6 +8,7 @@
 #include "model/runs/submitter_notes.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -40,6 +41,25 @@ std::unexpected<Error> output_was_cut_off() {
         "command write to a file instead",
         launcher::kSessionCopyBytesMax >> 20
     );
+}
+
+/// Returns true if another program's standard output is this one's input, as in a pipeline. A pipe
+/// that ssh or a library merely holds open usually never gets any data.
+bool has_input_producer() {
+    struct stat input{};
+    if (::fstat(STDIN_FILENO, &input) != 0 || !S_ISFIFO(input.st_mode)) {
+        return false;
+    }
+    std::error_code error;
+    for (std::filesystem::directory_iterator process("/proc", error), end; process != end;
+         process.increment(error)) {
+        struct stat output{};
+        if (::stat((process->path() / "fd/1").c_str(), &output) == 0 &&
+            output.st_dev == input.st_dev && output.st_ino == input.st_ino) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool has_allocation_ended(Doc alloc) {
@@ -129,7 +149,7 @@ Result<void> SessionLink::follow_to_end() {
     }
     const bool has_all_input = input_ended_ && input_bytes_ <= kDeliveredInputBytesMax &&
                                detached - *input_ended_ >= kInputDeliveredWithin;
-    if (!env.in_is_terminal && input_bytes_ > 0 && !has_all_input) {
+    if (!env.in_is_terminal && !has_all_input && (input_bytes_ > 0 || has_input_producer())) {
         return failure(
             "the connection has broken while the command was reading its input, so the job ends: "
             "let it read a file instead"

@@ -115,6 +115,18 @@ def test_srun_keeps_its_output_and_exit_code_across_a_restart(lab):
             client.kill()
 
 
+def test_srun_fails_if_a_restart_cuts_it_off_from_a_silent_producer(lab):
+    line = f"({GATE}; seq 9) | (srun -w gpu2 sh -c 'echo before; wc -l'; echo code $?; touch go)"
+    with subprocess.Popen(lab.login("one", line), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as client:
+        try:
+            assert client.stdout.readline() == "before\n"
+            lab.run("systemctl", "restart", "nomad-lite")
+            assert client.communicate(timeout=2 * DEADLINE * slowdown())[0].endswith("code 1\n")
+            lab.wait_for_team("gpu2")
+        finally:
+            client.kill()
+
+
 def test_srun_stores_little_of_piped_data_and_reports_its_loss_at_a_restart(lab):
     line = f"exec srun -w gpu2 sh -c 'head -c 12M /dev/zero; echo $NOMAD_JOB_ID; {GATE}; echo after'"
     with subprocess.Popen(lab.login("one", line), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as client:
