@@ -376,6 +376,10 @@ StringMap request_variables(const Request& request, const Placement& placement) 
         std::iota(numbers.begin(), numbers.end(), 0);
         out["SLURM_GPUS_ON_NODE"] = std::to_string(gpus);
         out["SLURM_JOB_GPUS"] = fmt::format("{}", fmt::join(numbers, ","));
+        // As in Slurm, the steps of an exclusive job see only as many cards as it has asked for.
+        if (request.gpus > 0 && request.gpus < gpus) {
+            out["SLURM_REQUESTED_GPUS"] = std::to_string(request.gpus);
+        }
     }
     if (request.array) {
         out["SLURM_ARRAY_TASK_MIN"] = std::to_string(request.array->indexes.front());

@@ -126,14 +126,17 @@ Result<Step> read_step(Options options, const StringMap& own) {
     NL_TRY(out.request, read_request(std::move(options)));
     const Request& request = out.request;
     const Options& given = request.options;
+    const std::int64_t wanted =
+        asks_for_gpus(given) ? request.gpus : number_of_variable(own, "SLURM_REQUESTED_GPUS");
     // A step that shares its cards reserves none, so the script can choose them.
+    const bool shares_cards = given.has("overlap") || !asks_for_gpus(given);
     if (auto chosen = split_list(text_of_variable(own, "CUDA_VISIBLE_DEVICES"));
-        given.has("overlap") && request.gpus > 0 && std::ssize(chosen) >= request.gpus &&
+        shares_cards && wanted > 0 && std::ssize(chosen) >= wanted &&
         chosen.size() < out.job_cards.size()) {
         out.job_cards = std::move(chosen);
     }
-    if (asks_for_gpus(given)) {
-        out.gpus = std::min<std::int64_t>(request.gpus, std::ssize(out.job_cards));
+    if (asks_for_gpus(given) || wanted > 0) {
+        out.gpus = std::min<std::int64_t>(wanted, std::ssize(out.job_cards));
     } else if (!out.job_cards.empty() && given.has("gpu-bind")) {
         out.gpus = std::ssize(out.job_cards);
     }

@@ -1,6 +1,7 @@
 #include "cli/slurm/command_path.h"
 
 #include "base/failure.h"
+#include "base/strings.h"
 #include "cli/submit/shared_directories.h"
 #include "io/program_lookup.h"
 #include "slurm/options.h"
@@ -10,6 +11,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <filesystem>
 #include <functional>
 
@@ -68,8 +70,15 @@ Result<void> put_slurm_commands_on_path(StringMap& environment, const std::strin
         std::error_code missing;
         return std::filesystem::equivalent(file, self, missing);
     };
+    // A user who submits through a link in PATH has chosen what precedes it, such as a wrapper.
+    const std::string_view called = program_invocation_short_name;
+    const bool keeps_order = std::ranges::count(slurm::kCommands, called) > 0 &&
+                             std::ranges::any_of(strings::split(path, ":"), [&](auto directory) {
+                                 return leads_here(fmt::format("{}/{}", directory, called));
+                             });
     if (std::ranges::all_of(slurm::kCommands, [&](std::string_view name) {
-            return leads_here(io::find_program(name, path));
+            const std::string found = io::find_program(name, path);
+            return keeps_order ? !found.empty() : leads_here(found);
         })) {
         return {};
     }
@@ -86,7 +95,7 @@ Result<void> put_slurm_commands_on_path(StringMap& environment, const std::strin
             return failure("cannot create {}: {}", link, error.message());
         }
     }
-    environment["PATH"] = directory + ":" + path;
+    environment["PATH"] = keeps_order ? path + ":" + directory : directory + ":" + path;
     return {};
 }
 

@@ -12,7 +12,8 @@ namespace nl::cli {
 Result<std::string> own_program_path();
 
 /// Puts a directory of links first in the PATH of `environment`, unless every name already leads to
-/// this program. `proof` is that of the job's placement, which tells where other nodes can look.
+/// this program. If this process was called through a link in that PATH, only missing names are
+/// added. `proof` is that of the job's placement, which tells where other nodes can look.
 Result<void> put_slurm_commands_on_path(StringMap& environment, const std::string& proof);
 
 }  // namespace nl::cli

@@ -342,7 +342,8 @@ Result<void> set_session_command(const slurm::Request& request, HereOptions& her
     if (options.has("pty") && !here.command.empty()) {
         return failure("--pty cannot be combined with {}", here.command.front());
     }
-    const bool divides_job = request.tasks > 1 || options.has("gpu-bind");
+    const bool may_get_more_gpus = options.has("exclusive") && request.gpus > 0;
+    const bool divides_job = request.tasks > 1 || options.has("gpu-bind") || may_get_more_gpus;
     if ((divides_job && !options.has("pty")) || !here.command.empty()) {
         NL_TRY(const std::string self, own_program_path());
         here.wrapped_program = options.arguments[0];

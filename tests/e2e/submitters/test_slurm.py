@@ -82,6 +82,7 @@ def test_tasks_and_steps_get_their_own_cards(lab):
 
 def test_an_exclusive_job_has_the_cards_that_the_quota_allows(lab):
     assert lines_of(lab, "srun --exclusive printenv SLURM_JOB_GPUS") == ["0,1"]
+    assert lines_of(lab, "srun --exclusive -G1 printenv SLURM_JOB_GPUS SLURM_GPUS_ON_NODE") == ["0,1", "1"]
     lab.cli("quota", "apply", "-", given='name = "card"\nlimit {\nregion = "global"\nregion_limit {\ndevice "gpu" {\ncount = 1\n}\n}\n}\n')
     lab.cli("user", "limits", "-quota", "card")
     try:
@@ -100,6 +101,11 @@ def test_the_launcher_of_mpich_starts_its_ranks(lab):
 def test_a_job_finds_these_commands_and_not_another_slurms(lab):
     lab.sh("one", "mkdir other; ln -s /bin/false other/srun; PATH=$PWD/other:$PATH nomad-lite slurm sbatch -W -o out --wrap 'srun echo ours'")
     assert read(lab, "out") == "ours\n"
+
+
+def test_a_job_keeps_the_members_own_wrapper(lab):
+    lab.sh("one", "mkdir own; ln -s /bin/echo own/srun; PATH=$PWD/own:$PATH sbatch -W -o out --wrap 'srun hostname'")
+    assert read(lab, "out") == "hostname\n"
 
 
 def test_singletons_take_turns_and_report_their_use(lab):
