@@ -10,6 +10,7 @@
 #include "cli/follow/failure.h"
 #include "cli/follow/log_relay.h"
 #include "cli/requests/wait.h"
+#include "cli/submit/stop_on_interrupt.h"
 #include "detect/application.h"
 #include "drivers/engine/options/container_network.h"
 #include "io/entropy.h"
@@ -96,6 +97,13 @@ Value::Map one_off_task(Doc source, const std::string& parent, std::vector<std::
     config["command"] = argv.front();
     config["args"] = Value::List(argv.begin() + 1, argv.end());
     config.erase("ports");
+    // As in Compose, the service's own name must lead to the service, and not to the command.
+    if (const auto hosts = config.find("extra_hosts");
+        hosts != config.end() && hosts->second.as_list() != nullptr) {
+        std::erase_if(*hosts->second.as_list(), [](Doc host) {
+            return host.text().ends_with(":${NOMAD_PRIVATE_IP}");
+        });
+    }
     task["Config"] = std::move(config);
     Value::List templates;
     for (const Doc one : source["Templates"].list()) {
@@ -342,14 +350,19 @@ public:
         NL_TRY(const std::string network, join_tasks_network(parent["ID"].text(), source));
         Value job = one_off_job(parent, source, id_, node_, network, argv);
         NL_TRY_VOID(drop_unavailable_gpu(context_, api_, parent, source.task, job));
+        std::optional<StopOnInterrupt> interrupt;
         if (has_input_to_send_) {
             open_task_input(*mutable_tasks(job).at(0));
+            interrupt.emplace(true);
         }
         NL_TRY_VOID_OR(
             api_.put({"jobs"}, {{"parent", parent["ID"].text()}}, Value::Map{{"Job", job}}),
             "failed to register the job {}",
             id_
         );
+        if (interrupt) {
+            interrupt->watch(context_, id_);
+        }
         NL_TRY_OR(
             const Value stored, api_.get({"job", id_}), "the job {} may still be running", id_
         );

@@ -2,6 +2,7 @@
 
 #include "cli/alloc/exec_session.h"
 #include "cli/deploy/engine_query.h"
+#include "cli/submit/stop_on_interrupt.h"
 #include "model/task_input.h"
 
 #include <sys/ioctl.h>
@@ -86,7 +87,8 @@ std::optional<InputFailure> send_task_input(
     input.read_available = [&has_read, read = input.read_available] {
         auto bytes = read();
         has_read = has_read || (bytes && !bytes->empty());
-        return bytes;
+        // An interrupted command must be killed before it can take a part for its whole input.
+        return StopOnInterrupt::has_signal() ? "" : bytes;
     };
     const auto code = run_exec_session(
         context,

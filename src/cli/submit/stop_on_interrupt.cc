@@ -61,6 +61,10 @@ void StopOnInterrupt::watch(const Context& context, std::string job) {
     });
 }
 
+bool StopOnInterrupt::has_signal() {
+    return deferred_signal != 0;
+}
+
 StopOnInterrupt::~StopOnInterrupt() {
     for (const int number : handled_) {
         std::signal(number, SIG_DFL);

@@ -23,6 +23,7 @@ public:
 
     /// Stops the job once a signal has arrived. `context` must outlive this object.
     void watch(const Context& context, std::string job);
+    static bool has_signal();
 
 private:
     std::vector<int> handled_;
