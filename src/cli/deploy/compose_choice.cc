@@ -72,7 +72,8 @@ Result<std::optional<bool>> ask_for_compose(
             context.env().err("\n");
             return std::nullopt;
         }
-        if (expr::contains_match(*line, R"((?i)\A\s*(y|yes|c|compose)?\s*\z)")) {
+        if (strings::trim(*line).empty() ||
+            expr::contains_match(*line, R"((?i)\A\s*(y|yes|c|compose)\s*\z)")) {
             return true;
         }
         if (expr::contains_match(*line, R"((?i)\A\s*(n|no|d|dockerfile)\s*\z)")) {
@@ -113,7 +114,13 @@ Result<std::string> choose_compose_or_dockerfile(
                   )) {
         return "";
     }
-    for (const std::string& name : {options.name, project ? project->name : options.name}) {
+    // Compose spells the directory's name differently. A `name` in its file is the same in every
+    // checkout, so it does not show that this one is meant to replace that job.
+    const auto letters_of = [](const std::string& name) {
+        return expr::all_captures(name, "([a-z0-9])");
+    };
+    const bool is_named_alike = project && letters_of(project->name) == letters_of(options.name);
+    for (const std::string& name : {options.name, is_named_alike ? project->name : options.name}) {
         NL_TRY(const Value job, unless_printing(context, api.find({"job", name})));
         if (!job.is_null()) {
             NL_TRY(const std::string source, registered_source(api, job));

@@ -4,6 +4,7 @@ import json
 import os
 import pty
 import select
+import signal
 import subprocess
 import termios
 
@@ -87,11 +88,16 @@ def test_the_first_deployment_chooses_between_a_dockerfile_and_its_compose_file(
     (blog / "blog.nomad.hcl").unlink()
     assert "-compose" not in host.deploy(blog).stderr and groups("blog") == ["db", "web"]
 
+    # Another worktree has the same `name` in its Compose file, and must not replace that job unasked.
+    feature = project("feature")
+    (feature / "compose.yaml").write_text(json.dumps({"name": "blog"} | json.loads((feature / "compose.yaml").read_text())))
+    assert 'job "feature"' in host.deploy(feature, "-port", "0", "-output").stdout
+
     keyboard, terminal = pty.openpty()
     words = [*server.before, BINARY, "deploy", str(project("wiki"))]
     with subprocess.Popen(words, env=server.environment, stdin=terminal, stderr=terminal) as asking:
         until("the question", lambda: select.select([keyboard], [], [], 0)[0] and b"[Y/n]" in os.read(keyboard, 1 << 16))
-        os.write(keyboard, b"what?\ny\n")
+        os.write(keyboard, b"what?\n\n")
         assert asking.wait(3 * DEADLINE) == 0 and groups("wiki") == ["db", "web"]
 
     os.write(keyboard, b"the script's next line\n")
@@ -123,3 +129,13 @@ def test_a_one_off_command_does_not_drop_its_input(tmp_path):
             assert "standard input" not in agent.cli("job", "run-once", "db", "true", stdin=rows).stderr and rows.tell() == 4
         assert "standard input" in agent.cli("job", "run-once", "db", "true", input="row\n").stderr.splitlines()[-1]
         assert "standard input" not in agent.cli("job", "run-once", "db", "true", input="").stderr
+
+        # Ctrl-C ends the producer too, and the command must not take that for the end of its input.
+        line = [BINARY, "job", "run-once", "-i", "-address", "http://" + agent.addresses()["http"], "db", f"cd {tmp_path}; cat > new && mv new rows"]
+        with subprocess.Popen(["env", "--default-signal=INT", *line], stdin=subprocess.PIPE, bufsize=0) as client:
+            client.stdin.write(b"first half\n")
+            until("the first half", lambda: (tmp_path / "new").exists() and (tmp_path / "new").read_text())
+            client.send_signal(signal.SIGINT)
+            client.stdin.close()
+            assert client.wait(DEADLINE) == -signal.SIGINT
+        assert (tmp_path / "new").exists() and not (tmp_path / "rows").exists()
