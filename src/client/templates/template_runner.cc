@@ -704,7 +704,11 @@ bool TemplateRunner::on_files(RunnerContext& c, const env::FileDone& done) {
             error_ = fmt::format("template source: {}", done.result.error().message);
             return true;
         }
-        if (done.result) {
+        // Paths that are spelled differently can name the same file.
+        const bool is_own_output = done.result && item.parsed && item.check == check_of(done.data);
+        if (is_own_output) {
+            item.reading = false;
+        } else if (done.result) {
             parse(c, item, done.data);
         } else {
             item.reading = false;

@@ -73,5 +73,14 @@ TEST_F(TemplateSource, ASourceThatIsItsOwnDestinationIsNotReadAgain) {
     EXPECT_TRUE(w.runs(id, "main"));
 }
 
+TEST_F(TemplateSource, ItsOwnOutputIsNoTemplateUnderAnotherName) {
+    start(true, "local/alias");
+    w.task_files["local/in"] = "{{print `{{`}}";
+    restart();
+    w.task_files["local/in"] = w.task_files.at("local/alias");
+    restart();
+    EXPECT_TRUE(w.runs(id, "main"));
+}
+
 }  // namespace
 }  // namespace nl::client
