@@ -62,7 +62,7 @@ std::string contested_host(Doc service, Doc instance) {
 
 }  // namespace
 
-Result<std::string> registered_source(Api& api, Doc job) {
+Result<Value> registered_submission(Api& api, Doc job) {
     // Versions from scaling or stopping may have no source.
     constexpr std::int64_t kVersionsSearched = 6;
     const std::int64_t newest = job.is_null() ? -1 : job["Version"].integer();
@@ -73,10 +73,15 @@ Result<std::string> registered_source(Api& api, Doc job) {
             const Value found, api.find_if_allowed({"job", job["ID"].text(), "submission"}, query)
         );
         if (!found.is_null()) {
-            return Doc(found)["Source"].text();
+            return found;
         }
     }
-    return "";
+    return Value();
+}
+
+Result<std::string> registered_source(Api& api, Doc job) {
+    NL_TRY(const Value submission, registered_submission(api, job));
+    return Doc(submission)["Source"].text();
 }
 
 std::string git_output(const std::string& directory, std::vector<std::string> arguments) {

@@ -39,7 +39,9 @@ void label_with_commit(
 
 /// Returns the tasks of all groups.
 std::vector<Doc> tasks_of_job(Doc job);
-/// Returns the job file from which the registered `job` was submitted; empty if it is not known.
+/// Returns the job file and variables with which the registered `job` was submitted, or null.
+Result<Value> registered_submission(Api& api, Doc job);
+/// Returns only that file; empty if it is not known.
 Result<std::string> registered_source(Api& api, Doc job);
 
 }  // namespace nl::cli

@@ -1,5 +1,6 @@
 // `restart` and `rollback` are `job restart` and `job rollback` for the directory's project.
 #include "base/shell_quote.h"
+#include "cli/deploy/provenance.h"
 #include "cli/everyday/forward.h"
 #include "cli/everyday/target.h"
 #include "cli/requests/lookup.h"
@@ -63,6 +64,18 @@ Result<void> check_is_restartable(const Context& context, const CommandTarget& t
         );
     }
     for (const JobService& service : target.services) {
+        const bool is_step = job["Type"].text() == "service" &&
+                             job_group(job, service.group)["Type"].text() == "batch";
+        if (is_step && target.services.size() == 1) {
+            return failure(
+                "Service \"{}\" runs once, as a step of a release. To run a command in it: {} job "
+                "run-once -task {} {} COMMAND",
+                service.name,
+                context.program(),
+                shell_word(service.tasks.empty() ? service.name : service.tasks.front()),
+                id
+            );
+        }
         if (job_group(job, service.group)["Count"].integer() == 0) {
             return failure(
                 "Service \"{}\" is scaled to 0. To start it: {} job scale {} {} 1",
@@ -74,6 +87,34 @@ Result<void> check_is_restartable(const Context& context, const CommandTarget& t
         }
     }
     return {};
+}
+
+/// In Compose, a restart applies an edited file that is mounted. Here it is a part of the job.
+void warn_of_edited_files(const Context& context, const CommandTarget& target) {
+    if (!target.project) {
+        return;
+    }
+    std::map<std::pair<std::string, std::string>, std::string> deployed;
+    for (const Doc task : tasks_of_job(target.job)) {
+        for (const Doc file : task["Templates"].list()) {
+            deployed[{task["Name"].text(), file["DestPath"].text()}] = file["EmbeddedTmpl"].text();
+        }
+    }
+    for (const Doc task : tasks_of_job(target.project->draft)) {
+        const std::string name = task["Name"].text();
+        const auto is_edited = [&](Doc file) {
+            const auto found = deployed.find({name, file["DestPath"].text()});
+            return found != deployed.end() && found->second != file["EmbeddedTmpl"].text();
+        };
+        if (std::ranges::any_of(task["Templates"].list(), is_edited)) {
+            context.warn_last(fmt::format(
+                "A file of \"{}\" differs from the deployed one, which a restart keeps. To apply "
+                "it: {} deploy",
+                name,
+                context.program()
+            ));
+        }
+    }
 }
 
 Result<int> run_restart(Context& context, Api& api) {
@@ -99,6 +140,7 @@ Result<int> run_restart(Context& context, Api& api) {
             return code;
         }
     }
+    warn_of_edited_files(context, target);
     return 0;
 }
 

@@ -7,6 +7,7 @@
 #include "cli/deploy/provenance.h"
 #include "cli/text_file.h"
 #include "detect/application.h"
+#include "expr/capture_adapter.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -14,20 +15,39 @@
 namespace nl::cli {
 namespace {
 
-Result<Value> parse_project_file(const Environment& environment, const JobFile& file) {
-    const StringMap images = image_placeholders(file);
+/// `submission` has the values of the file's variables, or is null.
+Result<Value> parse_project_file(
+    const Environment& environment, const JobFile& file, Doc submission
+) {
+    StringMap flags = image_placeholders(file);
+    for (const auto& [name, value] : submission["VariableFlags"].map()) {
+        flags.emplace(name, Doc(value).text());
+    }
     NL_TRY_OR(
         ParsedJob parsed,
         environment.parse_job(
             {.source = file.text,
              .filename = file.name,
-             .variable_files = {},
-             .variable_flags = {images.begin(), images.end()}}
+             .variable_files = {{"submitted.hcl", submission["Variables"].text()}},
+             .variable_flags = {flags.begin(), flags.end()},
+             .strict = false}
         ),
-        "Cannot parse {}",
+        "Name the job in the command, because {} cannot be parsed",
         file.name
     );
     return std::move(parsed.job);
+}
+
+/// A file whose variables have no defaults takes the values with which its job was submitted.
+Result<Value> read_project_job(const Environment& environment, Api& api, const JobFile& file) {
+    Result<Value> job = parse_project_file(environment, file, Value());
+    const std::string label = expr::first_capture(file.text, R"re(^\s*job\s+"([^"]+)")re");
+    if (job || label.empty()) {
+        return job;
+    }
+    NL_TRY(const Value registered, api.find_if_allowed({"job", label}));
+    NL_TRY(const Value submission, registered_submission(api, registered));
+    return parse_project_file(environment, file, submission);
 }
 
 /// Returns "" if the directory has no job file.
@@ -98,7 +118,7 @@ Result<std::optional<DirectoryProject>> find_project(const Context& context, Pro
         NL_TRY(file.text, read_text(context, path));
     }
     DirectoryProject out{.file_name = file.name};
-    NL_TRY(out.draft, parse_project_file(context.env(), file));
+    NL_TRY(out.draft, read_project_job(context.env(), *api, file));
     const Doc draft(out.draft);
     const std::string& chosen = api->settings().namespace_;
     out.id = draft["ID"].text();
@@ -143,7 +163,7 @@ std::string local_job_name(const Environment& environment) {
         return "";
     }
     const auto text = environment.read_file(names.front());
-    const auto job = parse_project_file(environment, {names.front(), text.value_or("")});
+    const auto job = parse_project_file(environment, {names.front(), text.value_or("")}, Value());
     return job ? Doc(*job)["ID"].text() : "";
 }
 

@@ -227,7 +227,10 @@ Result<CommandTarget> TargetResolver::choose_job(const TargetRule& rule) {
         // The project "web" may have a service "web". A group of that name is the whole job.
         const bool is_part =
             std::ranges::count(list_services(local->job()), first, &JobService::name) > 0;
-        return project_target(rule, is_part && !is_service_next && !rule.needs_whole_job);
+        // In `exec caddy caddy reload`, the second word is the program, as it is for Compose.
+        const bool is_repeated = words.size() > 1 && words[1] == first;
+        const bool names_job = rule.allows_rest ? is_service_next && !is_repeated : is_repeated;
+        return project_target(rule, is_part && !names_job && !rule.needs_whole_job);
     }
     NL_TRY(Value other, find_job_entry(api_, first));
     if (is_service && !other.is_null() && rule.changes_job) {

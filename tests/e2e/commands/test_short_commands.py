@@ -75,6 +75,14 @@ def test_ps_lists_the_services_of_the_project_or_of_all_jobs(shop, agent, tmp_pa
     assert "shop" in agent.cli("logs", "web", cwd=tmp_path, check=False).stderr
 
 
+def test_a_job_file_with_required_variables_names_its_project(agent, tmp_path):
+    (tmp_path / "tagged.nomad.hcl").write_text(f'variable "a" {{}}\nvariable "b" {{}}\njob "tagged" {{\n{UPDATE}{group("web", task("web", "${var.a}${var.b}"))}}}\n')
+    assert "Name the job" in agent.cli("ps", cwd=tmp_path, check=False).stderr
+    (tmp_path / "values.hcl").write_text('b = "2"\n')
+    agent.cli("job", "run", "-var", "a=1", "-var-file", "values.hcl", "tagged.nomad.hcl", cwd=tmp_path)
+    assert [row["Service"] for row in json.loads(agent.cli("ps", "-json", cwd=tmp_path).stdout)] == ["web"]
+
+
 def test_ps_does_not_call_a_failing_check_healthy(agent, tmp_path):
     check = ('network {\n port "http" {\n}\n}\n service {\n provider = "nomad"\n port = "http"\n'
              ' check {\n type = "http"\n path = "/"\n interval = "1s"\n timeout = "1s"\n}\n}\n')
@@ -142,6 +150,17 @@ def test_logs_follow_a_restart_a_release_and_a_rollback(agent, tmp_path):
     assert "back" not in followed.read_text() and {row["Status"] for row in project.services().values()} == {"running"}
     project.deploy(group("back"))
     assert "out-front-two" in project.run("job", "logs", "blog", "front").stdout
+
+
+def test_a_project_may_be_named_after_its_service(agent, tmp_path):
+    page = 'template {\n destination = "local/page"\n data = file("page")\n}\n'
+    (tmp_path / "page").write_text("old")
+    project = Project(agent, tmp_path, "echo", group("echo", task("echo").replace(" env {", f" {page} env {{")) + group("db"))
+    assert project.run("exec", "echo", "echo", "hello").stdout == "hello\n"
+    assert "deploy" not in project.run("restart", "echo", "db").stderr
+    until("both restarts", lambda: project.restarts() == {"echo": 1, "db": 1})
+    (tmp_path / "page").write_text("new")
+    assert "nomad-lite deploy" in project.run("restart", "echo").stderr.splitlines()[-1]
 
 
 def test_a_change_needs_the_job_s_name_if_it_is_ambiguous(agent, tmp_path):
