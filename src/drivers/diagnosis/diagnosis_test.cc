@@ -84,6 +84,18 @@ TEST(FirewallChecks, PortsThatCannotBeReadCauseAdviceButNoAlarm) {
     }
 }
 
+TEST(FirewallChecks, AChainOfAVpnBesideUfwCausesAdviceButNoAlarm) {
+    const FirewallListing listing{
+        ":INPUT DROP [0:0]\n-A INPUT -j vpn\n-A ufw-before-input -j ufw-user-input\n"
+        "-A vpn -i vpn0 -j ACCEPT\n",
+        ""
+    };
+    RequiredPorts port{4647, 4647, "tcp", "nodes"};
+    EXPECT_EQ(firewall_problems(listing, {port}, "").size(), 1U);
+    port.needs_certainty = true;
+    EXPECT_TRUE(firewall_problems(listing, {port}, "").empty());
+}
+
 TEST(FirewallChecks, TrustingTheBridgeInFirewalldOpensNoPorts) {
     const auto with_zone = [](const std::string& rule) {
         return firewall_fixes(

@@ -77,11 +77,19 @@ bool excludes_new_connections(std::string_view word, std::string_view protocol) 
     return is_reply || is_other_protocol || std::ranges::count(kWords, word) > 0;
 }
 
+bool is_operators_rule(std::string_view rule) {
+    return rule.starts_with("-A INPUT ") || rule.starts_with("-A ufw-user-input ");
+}
+
 bool opens_ports(
     std::string_view rule, FirewallKind kind, const RequiredPorts& ports, const std::string& bridge
 ) {
     if (rule.contains("dport")) {
         return rule.contains(ports.protocol) && lists_ports(rule, ports);
+    }
+    // Beside ufw, another chain is usually a VPN's, through which the cluster may or may not talk.
+    if (kind == FirewallKind::Ufw && !is_operators_rule(rule) && !ports.needs_certainty) {
+        return false;
     }
     // Otherwise, it must accept everything from a network or from an external interface. Rules that
     // are written by hand have too many ways to say so, and count unless they clearly do not.
@@ -117,9 +125,8 @@ std::optional<InputFirewall> iptables_firewall(std::string_view saved) {
     InputFirewall out{is_ufw ? FirewallKind::Ufw : FirewallKind::Iptables};
     for (const std::string_view line : strings::split(saved, "\n")) {
         const bool accepts = line.ends_with("-j ACCEPT") || line.ends_with("-limit-accept");
-        const bool is_input = line.starts_with("-A INPUT ") ||
-                              line.starts_with("-A ufw-user-input ") ||
-                              (accepts && !is_ufw && is_in_input_subchain(line, saved));
+        const bool is_input = is_operators_rule(line) || (accepts && !line.starts_with("-A ufw") &&
+                                                          is_in_input_subchain(line, saved));
         if (accepts && (is_input || (line.contains("dport") && !line.starts_with("-A DOCKER")))) {
             out.accepts.push_back(line);
         }
