@@ -163,6 +163,17 @@ Outcome put_cluster_settings(const Request& request, const PathValues&, const Co
             )
         );
     }
+    // This key came with the same level as a team's settings.
+    const Value* publish = member(*sections, "publish");
+    if (!state::has_team_settings(c.state) && publish != nullptr &&
+        member(*publish, "require_encryption") != nullptr) {
+        return coded_response(
+            400,
+            fmt::format(
+                "the previous version cannot read require_encryption; {}", state::kRaiseLevelAdvice
+            )
+        );
+    }
     return store_cluster_settings(c, wire::write_json(*sections), cas);
 }
 

@@ -148,7 +148,8 @@ void add_batch_capacity(
     out.shares_cores = shares_cores;
     out.has_item_options = state::has_item_cores(context.state) &&
                            node.attributes.contains(model::kItemCoresAttribute);
-    out.has_item_rows = node.attributes.contains(model::kItemRowsAttribute);
+    out.has_item_rows = state::has_array_repairs(context.state) &&
+                        node.attributes.contains(model::kItemRowsAttribute);
     out.has_proofs = state::has_team_settings(context.state) &&
                      node.attributes.contains(model::kProofsAttribute);
     out.free_cores = shares_cores ? unreserved_cores : std::min(unreserved_cores, idle_cores);

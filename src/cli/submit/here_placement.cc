@@ -146,7 +146,12 @@ Result<bool> narrow_nodes(
         std::erase_if(nodes, [](const SubmitterNode& node) { return !node.has_item_rows; });
     }
     if (nodes.empty()) {
-        return failure("-each-row needs this release on node {} and the servers", first);
+        return failure(
+            "-each-row needs this release on node {} and the servers, and then "
+            "`{} cluster upgrade -finalize`",
+            first,
+            context.program()
+        );
     }
     return !options.excluded_nodes.empty() || !options.node_pool.empty();
 }

@@ -88,6 +88,8 @@ def test_the_new_commands_before_the_upgrade_is_final(is_upgraded):
         assert new(f"logs -item 1 {array.job}").stdout == "output of 1\n"
         for user, flag in (("one", "-here"), ("root", "-driver=raw_exec")):
             assert "upgrade" in new(f"submit {flag} -max-failures 1 -each '*' false", user, code=1).stderr
+        (array.work / "inputs" / "rows.csv").write_text("name\na\n")
+        assert "-finalize" in new("submit -here -each-row rows.csv echo {name}", code=1).stderr
         assert "The array pauses" in new(f"submit -memory 40M -resume {array.job}").stderr
         for number in range(ITEMS):
             (array.work / f"end.{number}").touch()

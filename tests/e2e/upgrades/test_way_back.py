@@ -112,6 +112,7 @@ def test_the_level_waits_for_the_command_and_the_old_program_can_return():
         assert status["FeatureLevel"] == 9 < status["SupportedLevel"]
         assert "cluster upgrade -finalize" in agent.cli("cluster", "settings", "apply", "-", check=False,
                                                        input='notify "m" {\ntype = "heartbeat"\nurl = "http://127.0.0.1:1"\n}\n').stderr
+        assert "-finalize" in agent.cli("cluster", "settings", "set", "publish.http=:80", "publish.require_encryption=true", check=False).stderr
         # The day counts from the upgrade, not from the last restart.
         # The server records its new name and its time in one entry.
         agent.arguments.append("-node=renamed")
