@@ -125,7 +125,8 @@ void ItemWatcher::mention_own_array(const model::QueuedJob& own) {
 
 Result<void> ItemWatcher::explain_wait(const model::JobItems& items) {
     const WallTime now = context_.env().now();
-    has_started_ = has_started_ || items.running > 0;
+    const bool has_new_start = items.waiting < std::exchange(last_waiting_, items.waiting);
+    has_started_ = has_started_ || (counts_only_new_starts_ ? has_new_start : items.running > 0);
     if (items.running > 0 || items.have_ended()) {
         next_queue_check_.reset();
         unable_since_.reset();

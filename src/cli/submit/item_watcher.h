@@ -26,6 +26,8 @@ public:
     /// ResourceExhausted if no node can run the waiting items, or that of servers which have been
     /// unreachable for a minute.
     Result<model::JobItems> next();
+    /// Call it if the items that run now do not prove that the waiting ones fit a node.
+    void ignore_running_items() { counts_only_new_starts_ = true; }
     /// Returns the counts and every item, without waiting.
     Result<model::JobItems> all();
     /// Waits briefly for the scheduler's first decision. Errors: ResourceExhausted, as above.
@@ -46,6 +48,8 @@ private:
     std::optional<Wait> wait_;
     std::optional<WallTime> next_queue_check_;
     std::optional<WallTime> unable_since_;
+    bool counts_only_new_starts_{};
+    std::int64_t last_waiting_{};
     bool has_started_{};
     bool has_mentioned_array_{};
     std::string reported_;

@@ -261,13 +261,14 @@ Result<int> register_submitted_job(
     const Context& context, Api& api, Value job, std::string directory, Value::Map request
 ) {
     add_predecessors(context, job);
-    NL_TRY(const SubmittedJob submitted, submitted_job_of(std::move(job), std::move(directory)));
+    NL_TRY(SubmittedJob submitted, submitted_job_of(std::move(job), std::move(directory)));
     request["Job"] = submitted.job;
     const model::Submission submission = model::submission_of(submitted.spec);
     NL_TRY_VOID(check_failure_limit_is_known(api, submission));
     const bool resumes_array = request.contains("Resume") && submission.is_array;
     const model::JobItems before =
         resumes_array ? counts_for_display(api, submitted.spec.id) : model::JobItems{};
+    submitted.has_older_items = before.running > 0;
     const bool is_here = submission.runs_as_submitter;
     if (is_here) {
         warn_of_unreachable_parallelism(context, api, submitted.spec);

@@ -109,7 +109,11 @@ public:
           next_(context, submitted),
           bar_(context),
           watcher_(context, api, id_, [this](const std::string& line) { note(line); }),
-          results_(context, api, submitted.job, submitted.directory) {}
+          results_(context, api, submitted.job, submitted.directory) {
+        if (submitted.has_older_items) {
+            watcher_.ignore_running_items();
+        }
+    }
 
     /// Returns the exit code of a command whose streams were in a session. It prints nothing after
     /// an ordinary exit.

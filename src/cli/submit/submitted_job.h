@@ -19,6 +19,8 @@ struct SubmittedJob {
     /// Where its results are downloaded.
     std::string directory;
     bool downloads{true};
+    /// True if it was resumed while items were running, which may have other limits than the rest.
+    bool has_older_items{};
 
     /// Returns true if `job submit` can attach to it and resume it.
     bool has_one_task() const { return spec.task_groups.size() == 1 && group().tasks.size() == 1; }
