@@ -138,4 +138,5 @@ def test_a_one_off_command_does_not_drop_its_input(tmp_path):
             client.send_signal(signal.SIGINT)
             client.stdin.close()
             assert client.wait(DEADLINE) == -signal.SIGINT
+        until("the command's end", lambda: all(one["ClientStatus"] != "running" for one in agent.api().get("/v1/allocations")))
         assert (tmp_path / "new").exists() and not (tmp_path / "rows").exists()

@@ -107,8 +107,8 @@ def test_new_limits_reach_only_the_items_that_start_later(lab):
 
 
 def test_waiting_ends_if_the_new_limits_fit_no_node(lab):
-    name = lab.detach("one", f"-max-parallel 1 -each-line - 'touch up; {UNTIL_GO}'", before="seq 2 |")
-    until("the first item", (lab.home / "up").exists)
+    name = lab.detach("one", f"-max-parallel 1 -each-line - 'touch up{{}}; {UNTIL_GO}'", before="seq 2 |")
+    until("the first item", (lab.home / "up1").exists)
     release = f"until nomad-lite job inspect {name} | grep -q 921600; do sleep 0.1; done; touch go"
     assert "No node can run" in lab.sh("one", f"({release}) & nomad-lite job submit -wait -memory 900G -resume {name}", code=2).stderr
     job(lab, f"stop {name}")
