@@ -201,7 +201,8 @@ bool Server::interrupt_tasks(std::int64_t now) {
             } else if (task->kill_signal == SIGTERM) {
                 task->first_process = first_process_in(task->cgroups.front(), task->pid);
                 const bool stops_its_children = has_signal_handler(task->first_process, SIGTERM);
-                task->signal_others_at_ns = now + (stops_its_children ? task->kill_timeout_ns / 2 : 0);
+                task->signal_others_at_ns = stops_its_children ? task->kill_at_ns : now;
+                task->kill_at_ns = task->signal_others_at_ns + task->kill_timeout_ns;
             }
             if (reached == 0) {
                 syscall(SYS_pidfd_send_signal, task->pidfd, static_cast<int>(task->kill_signal), nullptr, 0);
