@@ -97,13 +97,6 @@ Value::Map one_off_task(Doc source, const std::string& parent, std::vector<std::
     config["command"] = argv.front();
     config["args"] = Value::List(argv.begin() + 1, argv.end());
     config.erase("ports");
-    // As in Compose, the service's own name must lead to the service, and not to the command.
-    if (const auto hosts = config.find("extra_hosts");
-        hosts != config.end() && hosts->second.as_list() != nullptr) {
-        std::erase_if(*hosts->second.as_list(), [](Doc host) {
-            return host.text().ends_with(":${NOMAD_PRIVATE_IP}");
-        });
-    }
     task["Config"] = std::move(config);
     Value::List templates;
     for (const Doc one : source["Templates"].list()) {

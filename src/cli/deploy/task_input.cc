@@ -18,6 +18,12 @@ constexpr const char* kMakeInputFifo =
 /// The exit codes of a program that could not be run.
 constexpr int kNotExecutable = 126;
 constexpr int kNotFound = 127;
+constexpr Duration kSilentInputCheckInterval = seconds(1);
+
+bool has_task_ended(Api& api, const std::string& alloc, Doc task) {
+    const Result<Value> found = api.probe({"allocation", alloc});
+    return found && Doc(*found)["TaskStates"][task["Name"].text()]["State"].text() == "dead";
+}
 
 bool is_docker_task(Doc task) {
     return task["Driver"].text() == "docker";
@@ -61,6 +67,13 @@ void open_task_input(Value& task) {
         config["interactive"] = true;
         // A terminal would change the data, and would not pass its end on.
         config.erase("tty");
+        // A client that loads a dump must reach its service by that service's name, as in Compose.
+        if (const auto hosts = config.find("extra_hosts");
+            hosts != config.end() && hosts->second.as_list() != nullptr) {
+            std::erase_if(*hosts->second.as_list(), [](Doc host) {
+                return host.text().ends_with(":${NOMAD_PRIVATE_IP}");
+            });
+        }
         return;
     }
     Value::List arguments{
@@ -76,7 +89,7 @@ void open_task_input(Value& task) {
 }
 
 std::optional<InputFailure> send_task_input(
-    const Context& context, const Api& api, const std::string& alloc, Doc task
+    const Context& context, Api& api, const std::string& alloc, Doc task
 ) {
     const Value::List command =
         is_docker_task(task)
@@ -84,11 +97,21 @@ std::optional<InputFailure> send_task_input(
             : Value::List{"/bin/sh", "-c", std::string(kMakeInputFifo) + R"(exec cat > "$f")"};
     bool has_read = false;
     TerminalAccess input = system_terminal();
-    input.read_available = [&has_read, read = input.read_available] {
-        auto bytes = read();
+    WallTime last_activity = context.env().now();
+    input.read_available = [&, read = input.read_available]() -> std::optional<std::string> {
+        std::optional<std::string> bytes = read();
         has_read = has_read || (bytes && !bytes->empty());
         // An interrupted command must be killed before it can take a part for its whole input.
-        return StopOnInterrupt::has_signal() ? "" : bytes;
+        if (StopOnInterrupt::has_signal()) {
+            bytes = "";
+        }
+        const bool is_silent = bytes && bytes->empty();
+        if (is_silent && context.env().now() - last_activity < kSilentInputCheckInterval) {
+            return bytes;
+        }
+        last_activity = context.env().now();
+        // Docker keeps the session open after the container's exit, until the input ends.
+        return is_silent && has_task_ended(api, alloc, task) ? std::nullopt : bytes;
     };
     const auto code = run_exec_session(
         context,

@@ -25,7 +25,7 @@ struct InputFailure {
 };
 /// Sends standard input to the running `task` until either ends. Returns nothing on success.
 std::optional<InputFailure> send_task_input(
-    const Context& context, const Api& api, const std::string& alloc, Doc task
+    const Context& context, Api& api, const std::string& alloc, Doc task
 );
 
 }  // namespace nl::cli

@@ -88,8 +88,8 @@ def test_local_changes_apply_and_overrides_survive(world, tmp_path):
     (mail / ".env").unlink()
     done = host.deploy(mail)
     assert "This checkout lacks .env" in done.stderr and "Nothing has changed" in done.stderr
-    for task in ("seed", "worker"):
-        assert site.server.cli("job", "run-once", "-task", task, "mail", "wget", "-q", "-O", "-", "http://worker:8080/").stdout == "app 1"
+    for flags in (["-task", "seed"], ["-i", "-task", "worker"]):
+        assert site.server.cli("job", "run-once", *flags, "mail", "wget", "-q", "-O", "-", "http://worker:8080/").stdout == "app 1"
 
 
 def test_services_keep_the_names_that_compose_gives_them(world, tmp_path):

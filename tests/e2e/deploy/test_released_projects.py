@@ -46,6 +46,11 @@ def test_a_start_runs_the_released_image_or_fails_and_a_purge_frees_it(world, tm
 
     dump = "".join(f"row {number}\n" for number in range(50_000))
     assert host.run(BINARY, "job", "run-once", "-i", "shop", "busybox", "wc", "-l", given=dump.encode()).stdout.strip() == "50000"
+    # The command ends while its input is still open.
+    silent, held = os.pipe()
+    subprocess.run([*server.before, BINARY, "job", "run-once", "-i", "shop", "busybox", "sleep", "2"], env=server.environment, stdin=silent, timeout=DEADLINE, check=True)
+    os.close(silent)
+    os.close(held)
     assert "probably damaged" in host.run(BINARY, "job", "run-once", "shop", "busybox", "printf", "a\\351b").stderr
 
     stop()
