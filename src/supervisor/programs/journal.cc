@@ -109,7 +109,7 @@ ExitRecord make_record(const Ended& ended) {
     return record;
 }
 
-static std::uint64_t stat_field_of(int pid, int number) {
+std::uint64_t start_time_of(int pid) {
     char path[40];
     std::snprintf(path, sizeof path, "/proc/%d/stat", pid);
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -129,22 +129,13 @@ static std::uint64_t stat_field_of(int pid, int number) {
         return 0;
     }
     at += 1;
-    for (int field = 3; field <= number && at != nullptr; ++field) {
+    for (int field = 3; field <= 22 && at != nullptr; ++field) {
         at = std::strchr(at, ' ');
         if (at != nullptr) {
             ++at;
         }
     }
     return at == nullptr ? 0 : std::strtoull(at, nullptr, 10);
-}
-
-std::uint64_t start_time_of(int pid) {
-    return stat_field_of(pid, 22);
-}
-
-bool has_signal_handler(int pid, int signal) {
-    constexpr int kCaughtSignalsField = 34;
-    return (stat_field_of(pid, kCaughtSignalsField) >> (signal - 1) & 1) != 0;
 }
 
 std::int64_t unix_now_ns() {

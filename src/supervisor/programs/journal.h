@@ -66,8 +66,6 @@ ExitRecord make_record(const Ended& ended);
 
 /// Field 22 of /proc/<pid>/stat; 0 if there is no such process.
 std::uint64_t start_time_of(int pid);
-/// `signal` must not be a real-time signal.
-bool has_signal_handler(int pid, int signal);
 std::int64_t unix_now_ns();
 /// Of the clock that nobody sets.
 std::int64_t monotonic_ns();

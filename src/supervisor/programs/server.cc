@@ -193,20 +193,7 @@ bool Server::interrupt_tasks(std::int64_t now) {
             task->is_interrupted = true;
             task->kill_at_ns = now + task->kill_timeout_ns;
             timed_.insert(serial);
-            // This SIGTERM replaces the machine's, which every process gets exactly once. A first
-            // process that handles it may need its children to save its work, so theirs comes later.
-            int reached = 0;
-            if (task->kill_signal == SIGTERM && task->cgroups.empty()) {
-                reached = signal_session(task->pid, SIGTERM);
-            } else if (task->kill_signal == SIGTERM) {
-                task->first_process = first_process_in(task->cgroups.front(), task->pid);
-                const bool stops_its_children = has_signal_handler(task->first_process, SIGTERM);
-                task->signal_others_at_ns = stops_its_children ? task->kill_at_ns : now;
-                task->kill_at_ns = task->signal_others_at_ns + task->kill_timeout_ns;
-            }
-            if (reached == 0) {
-                syscall(SYS_pidfd_send_signal, task->pidfd, static_cast<int>(task->kill_signal), nullptr, 0);
-            }
+            syscall(SYS_pidfd_send_signal, task->pidfd, static_cast<int>(task->kill_signal), nullptr, 0);
         }
     }
     return is_any_running;
@@ -234,10 +221,7 @@ void Server::timers() {
     std::vector<std::uint64_t> recheck;
     for (const std::uint64_t serial : timed_) {
         Task& task = *tasks_.at(serial);
-        if (task.signal_others_at_ns <= now) {
-            signal_other_processes(task);
-        }
-        if (task.kill_at_ns != 0 && task.kill_at_ns <= now) {
+        if (task.kill_at_ns != 0 && task.kill_at_ns <= now && !signal_other_processes(task)) {
             // Again in a while, should one process have slipped through between reading the group
             // and killing it.
             task.kill_at_ns = now + kStuckPauseNs;
@@ -316,7 +300,6 @@ int Server::timeout_ms() const {
         const Task& task = *tasks_.at(serial);
         at = task.kill_at_ns != 0 && task.kill_at_ns < at ? task.kill_at_ns : at;
         at = task.recheck_at_ns != 0 && task.recheck_at_ns < at ? task.recheck_at_ns : at;
-        at = task.signal_others_at_ns != 0 && task.signal_others_at_ns < at ? task.signal_others_at_ns : at;
     }
     for (const Removal& removal : removals_) {
         at = removal.at_ns < at ? removal.at_ns : at;

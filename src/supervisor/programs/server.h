@@ -84,9 +84,7 @@ struct Task {
     /// Monotonic; 0: no.
     std::int64_t kill_at_ns{};
     std::int64_t recheck_at_ns{};
-    /// When the processes other than the first get a shutdown's SIGTERM. It is before kill_at_ns.
-    std::int64_t signal_others_at_ns{};
-    pid_t first_process{};
+    bool has_signaled_others{};
     bool destroy{};
     /// (connection, request) of those who wait for the start, or for the destruction.
     std::vector<std::pair<std::uint64_t, std::uint64_t>> spawn_waiters;
@@ -186,7 +184,9 @@ private:
     /// A start script ends at a shutdown's SIGTERM while its program is still saving its work. Returns
     /// true, and checks again soon, until the rest have exited or were killed at the kill timeout.
     bool awaits_other_processes(Task& task);
-    void signal_other_processes(Task& task);
+    /// Passes a shutdown's SIGTERM on once, when the first process has exited or timed out. Until then,
+    /// it may need its children. Returns true if it reached any, which then have a new kill timeout.
+    bool signal_other_processes(Task& task);
     void remove_cgroups(std::vector<std::string> folders);
 
     // adopt.cc

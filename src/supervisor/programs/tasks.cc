@@ -112,15 +112,25 @@ void Server::gate_spoke(Task& task) {
     }
 }
 
-void Server::signal_other_processes(Task& task) {
-    if (std::exchange(task.signal_others_at_ns, 0) != 0 && !task.cgroups.empty()) {
-        signal_cgroups({task.cgroups.front()}, SIGTERM, task.first_process);
+static bool is_terminated_by_shutdown(const Task& task) {
+    return task.is_interrupted && task.kill_signal == SIGTERM && !task.cgroups.empty();
+}
+
+bool Server::signal_other_processes(Task& task) {
+    if (!is_terminated_by_shutdown(task) || std::exchange(task.has_signaled_others, true)) {
+        return false;
     }
+    const std::string& cgroup = task.cgroups.front();
+    if (signal_cgroups({cgroup}, SIGTERM, first_process_in(cgroup, task.pid)) == 0) {
+        return false;
+    }
+    task.kill_at_ns = monotonic_ns() + task.kill_timeout_ns;
+    return true;
 }
 
 bool Server::awaits_other_processes(Task& task) {
     signal_other_processes(task);
-    if (!task.is_interrupted || task.kill_signal != SIGTERM || signal_cgroups(task.cgroups, 0) == 0) {
+    if (!is_terminated_by_shutdown(task) || signal_cgroups(task.cgroups, 0) == 0) {
         return false;
     }
     epoll_ctl(epoll_, EPOLL_CTL_DEL, task.pidfd, nullptr);

@@ -11,6 +11,17 @@ needs_docker = pytest.mark.skipif(bool(usable("docker")), reason=usable("docker"
 SIDECAR = {"Lifecycle": {"Hook": "prestart", "Sidecar": True}}
 SIGNAL = {"KillSignal": "SIGUSR1"}
 EXITS_ON_SIGNALS = 'trap "exit 0" TERM USR2; echo up; sleep 1000 & wait'
+# Like an init process, this waits for SIGTERM without a handler. It needs its child to save its work.
+STOPS_ITS_CHILD = """
+import pathlib, signal, subprocess, sys
+child = subprocess.Popen(["sh", "-c", "read line; sleep 0.3"], stdin=subprocess.PIPE)
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+pathlib.Path(sys.argv[1] + ".up").touch()
+signal.sigwait([signal.SIGTERM])
+child.communicate()
+if child.returncode == 0:
+    pathlib.Path(sys.argv[1] + ".stopped").touch()
+"""
 
 
 @pytest.fixture(scope="module")
@@ -117,11 +128,8 @@ def test_a_shutdown_sends_kill_signals_and_starts_spares_but_a_restart_does_neit
         # The start script ends at SIGTERM, while its program needs a moment to save its work.
         saving = noting_task("t", tmp_path / "early-main")["Config"]["args"][1].replace("trap '", "trap 'sleep 0.3; ")
         wrapped = {"Config": {"command": "/bin/sh", "args": ["-c", 'sh -c "$0"; echo ended', saving]}} if os.geteuid() == 0 else {}
-        # This script handles SIGTERM, and needs its child to save its work.
-        parent = noting_task("t", tmp_path / "parent", {"KillTimeout": 30 * 10**9})
-        parent["Config"]["args"][1] = parent["Config"]["args"][1].replace("trap '", "trap 'sleep 0.3; kill -HUP $!; wait $!; [ $? = 129 ] && ")
-        if os.geteuid() != 0:
-            parent = noting_task("t", tmp_path / "parent")
+        parent = {"Name": "t", "Driver": "raw_exec", "KillTimeout": 30 * 10**9,
+                  "Config": {"command": "/usr/bin/python3", "args": ["-c", STOPS_ITS_CHILD, str(tmp_path / "parent")]}}
         for name, tasks in {"parent": [parent, noting_task("side", tmp_path / "parent-sidecar", SIDECAR | SIGNAL)],
                             "early": [noting_task("t", tmp_path / "early-main", wrapped), noting_task("side", tmp_path / "early-sidecar", SIDECAR | SIGNAL)],
                             "late": [noting_task("t", tmp_path / "late-main", SIGNAL), noting_task("side", tmp_path / "late-sidecar", SIDECAR)]}.items():
