@@ -598,7 +598,7 @@ void add_job_run_once_commands(Registry& registry) {
             "code are\n"
             "passed through, and with -i its input too. A single argument may be a shell command "
             "line.\n"
-            "If you interrupt this command, the task continues until you stop its job."
+            "If you interrupt this command without -i, the task continues until you stop its job."
         )
         .example("job run-once shop python manage.py migrate")
         .example("job run-once -i -task db shop psql -h db -U postgres < dump.sql")
