@@ -4,6 +4,7 @@
 #include "drivers/engine/driver.h"
 #include "drivers/processes/cgroups.h"
 
+#include <chrono>
 #include <condition_variable>
 
 namespace nl::drivers {
@@ -55,6 +56,7 @@ struct EngineDriver::Task {
     std::mutex mutex;
     std::condition_variable changed;
     bool logs_done{};
+    std::chrono::steady_clock::time_point logs_advanced_at;
     bool ended{};
     std::atomic<bool> is_out_of_memory{};
     /// Set to the name of the task whose namespace it shared, when that task exits.

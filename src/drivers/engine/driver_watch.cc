@@ -16,7 +16,7 @@
 namespace nl::drivers {
 namespace {
 
-/// The timeout for reading the final logs, and the longest that they may delay the exit report.
+/// How long the final logs may be silent, and how long silent logs may delay the exit report.
 constexpr Duration kFinalLogsTimeout = seconds(30);
 constexpr std::chrono::seconds kEngineDrainTimeout{35};
 constexpr std::chrono::milliseconds kOomPollInterval{500};
@@ -205,6 +205,8 @@ void EngineDriver::follow_logs(const std::shared_ptr<Task>& task) {
             last ? kFinalLogsTimeout : Duration{},
             [&](std::string_view bytes) {
                 disk_full = !sink.feed(bytes);
+                const std::scoped_lock lock(task->mutex);
+                task->logs_advanced_at = std::chrono::steady_clock::now();
                 return !disk_full;
             },
             &task->cancel
@@ -249,10 +251,14 @@ void EngineDriver::end_task(const std::shared_ptr<Task>& task, client::ExitResul
         task->result = result;
         kill_timer = std::exchange(task->kill_timer, {});
         task->changed.notify_all();
-        // Report the exit only after the container's logs are drained.
-        task->changed.wait_for(lock, kEngineDrainTimeout, [&] {
-            return task->logs_done || task->cancel.cancelled();
-        });
+        // Report the exit only after the container's logs are drained, or have stopped advancing.
+        // A container that has exited adds nothing to them, so this ends.
+        task->logs_advanced_at = std::chrono::steady_clock::now();
+        const auto deadline = [&] { return task->logs_advanced_at + kEngineDrainTimeout; };
+        while (!task->logs_done && !task->cancel.cancelled() &&
+               std::chrono::steady_clock::now() < deadline()) {
+            task->changed.wait_until(lock, deadline());
+        }
     }
     if (kill_timer != 0) {
         loop_.cancel(kill_timer);

@@ -41,7 +41,8 @@ Result<void> ResponseReader::advance() {
         const boost::asio::const_buffer input(buffer_.data(), buffer_.size());
         buffer_.erase(0, parser_->put(input, code));
     }
-    if (!code) {
+    // The caller gets what has arrived before the source is asked for more, which may block.
+    if (!code || (code == ParseError::need_more && !parser_->body.empty())) {
         return {};
     }
     if (code == ParseError::header_limit || buffer_.size() > kMaxHeadSize) {
@@ -83,12 +84,15 @@ Result<int> ResponseReader::read_head() {
 }
 
 Result<void> ResponseReader::read_body(const std::function<bool(std::string_view)>& on_data) {
+    // Docker sends each line of a log as a chunk, and its reader saves a position after each call.
+    parser_->eager(true);
     while (!parser_->is_done()) {
         parser_->body.clear();
-        NL_TRY_VOID(advance());
+        const Result<void> advanced = advance();
         if (!parser_->body.empty() && !on_data(parser_->body)) {
             break;
         }
+        NL_TRY_VOID(advanced);
     }
     return {};
 }

@@ -27,7 +27,7 @@ public:
     /// Reads the header and returns the status. Skips interim responses other than 101.
     Result<int> read_head();
     /// Passes the decoded body to `on_data` as it arrives, until the body ends or `on_data` returns
-    /// false. Call it only after read_head has succeeded.
+    /// false. Chunks that arrive together are joined. Call it only after read_head has succeeded.
     Result<void> read_body(const std::function<bool(std::string_view)>& on_data);
     /// Returns the bytes that were received but not parsed, such as those after an upgrade.
     std::string take_unparsed() { return std::exchange(buffer_, {}); }

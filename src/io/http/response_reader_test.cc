@@ -39,6 +39,27 @@ TEST(ResponseReader, DecodesBodiesAndRejectsBrokenOnes) {
     }
 }
 
+TEST(ResponseReader, PassesOnEverythingThatHasArrivedInOneCall) {
+    const std::string head = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
+    for (const char* rest : {"", "\r", "\r\n", "\r\n1", "\r\n1\r\n", "\r\nzz\r\n"}) {
+        int reads = 0;
+        ResponseReader reader([&](std::string& buffer) -> Result<bool> {
+            if (++reads == 1) {
+                buffer += head + "1\r\na\r\n2\r\nbc" + rest;
+            }
+            return reads == 1;
+        });
+        ASSERT_TRUE(reader.read_head());
+        std::string first;
+        EXPECT_TRUE(reader.read_body([&](std::string_view bytes) {
+            first = bytes;
+            return false;
+        }));
+        EXPECT_EQ(first, "abc");
+        EXPECT_EQ(reads, 1);
+    }
+}
+
 TEST(ResponseReader, KeepsTheBytesOfAHijackedConnection) {
     for (const std::string status : {"101 UPGRADED", "200 OK"}) {
         ResponseReader reader(source_in_steps("HTTP/1.1 " + status + "\r\nA: b\r\n\r\nraw", 4096));
