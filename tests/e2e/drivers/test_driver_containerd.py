@@ -120,6 +120,11 @@ def test_every_line_once_though_the_agent_is_killed_again_and_again(place):
     purge(agent, name)
 
 
+def test_the_log_of_a_burst_is_complete_when_the_task_ends(place):
+    _, agent = place
+    assert said(agent, "ctr-burst", "busybox seq 300000").split() == [str(number + 1) for number in range(300000)]
+
+
 def test_logs_are_rotated_without_an_agent(place):
     _, agent = place
     name = run(agent, job("ctr-rotate", DRIVER, config("echo up; sleep 1; i=0; while [ $i -lt 3000 ]; do i=$((i+1)); echo 0123456789 0123456789 "
