@@ -5,6 +5,7 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -16,6 +17,8 @@ from harness import DEADLINE, free_port, processes_in, until  # type: ignore[imp
 # tools/install_postgresql provides the version that `deploy` names. The system's is the fallback.
 PROGRAMS = os.environ.get("NL_POSTGRESQL") or next(iter(glob.glob("/usr/lib/postgresql/*/bin")), "")
 IS_USABLE = bool(os.geteuid() == 0 and PROGRAMS and shutil.which("restic"))
+# The default schedule takes a base backup at 03:00 UTC. A test run is shorter than a day.
+NEXT_NIGHTLY_BACKUP = time.time() + (3 * 3600 - time.time()) % (24 * 3600)
 JOB = """job "%(name)s-postgres" {
   meta {
     database_of = "%(name)s"
@@ -126,6 +129,12 @@ def started(cluster: Any, folder: Path, database: Database, fill: bool = True) -
         database.run("pgbench", "-iq")
     wait_status(agent, database.volume, "the first base backup", lambda status: status["LastBackupID"])
     return agent
+
+
+def has_backups(status: Any, count: int) -> bool:
+    """Returns whether the volume has `count` backups, apart from the nightly one if the tests have run past its time."""
+    nightly = 1 if time.time() >= NEXT_NIGHTLY_BACKUP else 0
+    return count <= len(status["Backups"]) <= count + nightly
 
 
 def data_directory(agent: Any, name: str) -> Path:

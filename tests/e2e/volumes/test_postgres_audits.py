@@ -6,7 +6,7 @@ import shutil
 import pytest
 from backup_support import TIMEOUT, shell
 from harness import Cluster, until
-from postgres_support import IS_USABLE, Database, started
+from postgres_support import IS_USABLE, Database, has_backups, started
 
 pytestmark = pytest.mark.skipif(not IS_USABLE, reason="needs root, restic and PostgreSQL")
 
@@ -43,4 +43,4 @@ def test_a_problem_that_a_backup_repairs_during_the_check_is_not_reported(tmp_pa
         status = agent.api().get(f"/v1/volume/backup/{name}")
         (tmp_path / "end-2").write_text("")
         # A recorded problem would also have started a third backup, which clears it.
-        assert (status["Problem"], status["RunningJobID"], len(status["Backups"])) == ("", "", 2), status
+        assert (status["Problem"], status["RunningJobID"]) == ("", "") and has_backups(status, 2), status

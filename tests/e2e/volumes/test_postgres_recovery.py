@@ -11,7 +11,7 @@ import pytest
 from backup_support import TIMEOUT, backup_agent, shell, static_volumes, wait_status
 from harness import BINARY, Cluster, earlier_release, free_port, stop_leftovers, until
 from installed import ON_LOOPBACK, Machine
-from postgres_support import IS_USABLE, Database, data_directory, started
+from postgres_support import IS_USABLE, Database, data_directory, has_backups, started
 from private_network import long_test
 from s3_server import KEY, SECRET, S3Server
 
@@ -90,7 +90,7 @@ def test_every_restore_path_loses_at_most_a_minute(tmp_path):
         check = lose(database, node, status)
         server.cli("node", "remove", "-yes", "-restore-to", "server", "node")
         check()
-        assert database.sql("table orders", TIMELINE) == "first\nsecond\n3" and len(status()["Backups"]) == 1
+        assert database.sql("table orders", TIMELINE) == "first\nsecond\n3" and has_backups(status(), 1)
 
         (tmp_path / "key").write_text(server.cli("cluster", "backup", "-key").stdout)
         # The store has scheduled cluster backups, and a database does not wait for the night.
@@ -134,7 +134,7 @@ def test_the_archive_continues_through_a_move(tmp_path):
         check = lose(database, node, status)
         server.cli("node", "remove", "-yes", "-restore-to", "server", "node")
         check()
-        assert len(status()["Backups"]) == 1
+        assert has_backups(status(), 1)
 
 
 @long_test
@@ -185,7 +185,7 @@ def test_copies_retention_and_damage(tmp_path):
 
         max((one for one in segments() if one.name.startswith("00000001")), key=lambda one: one.stat().st_size).unlink()
         assert "the archived WAL is missing the segment" in shell(agent, f"nomad-lite volume backup -test {name}", fails=True)
-        backup, _ = wait_status(agent, name, "a new base backup", lambda status: len(status["Backups"]) == 2 and not status["RunningJobID"])["Backups"]
+        backup, *_ = wait_status(agent, name, "a new base backup", lambda status: has_backups(status, 2) and not status["RunningJobID"])["Backups"]
         shell(agent, f"nomad-lite job stop -detach {database.id}; nomad-lite volume restore -replace -backup {backup['ID']} {name}")
         agent.cli("job", "start", "-detach", database.id)
         database.assert_intact()
@@ -251,7 +251,7 @@ def test_an_unreachable_store_is_reported_and_does_not_fill_the_disk(tmp_path):
         assert "WAL archiving fails" in agent.cli("top", check=False).stdout
         s3.start()
         wait_restorable(lambda: agent.api().get(f"/v1/volume/backup/{database.volume}"))
-        assert len(wait_status(agent, database.volume, "recovery", lambda status: not status["Problem"])["Backups"]) == 1
+        assert has_backups(wait_status(agent, database.volume, "recovery", lambda status: not status["Problem"]), 1)
 
         # The small limit stands for a small disk.
         s3.stop()
@@ -260,7 +260,7 @@ def test_an_unreachable_store_is_reported_and_does_not_fill_the_disk(tmp_path):
         assert int(database.sql("select sum(size) from pg_ls_waldir()")) < 24 << 20
         until("the notification", lambda: (tmp_path / "notified").exists() and "WAL archiving fails" in (tmp_path / "notified").read_text(), TIMEOUT)
         s3.start()
-        wait_status(agent, database.volume, "a new base backup", lambda status: len(status["Backups"]) == 2 and not status["Problem"])
+        wait_status(agent, database.volume, "a new base backup", lambda status: has_backups(status, 2) and not status["Problem"])
 
         # The archiver needs neither the agent nor the servers.
         objects = f"fs.du /buckets/tests/_wal/default/host/{database.volume}"

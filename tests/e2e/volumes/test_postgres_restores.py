@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from backup_support import TIMEOUT, backup_agent, shell, wait_status
 from harness import Cluster, until
-from postgres_support import IS_USABLE, Database, data_directory, started
+from postgres_support import IS_USABLE, Database, data_directory, has_backups, started
 from private_network import long_test
 
 pytestmark = pytest.mark.skipif(not IS_USABLE, reason="needs root, restic and PostgreSQL")
@@ -48,7 +48,7 @@ def test_a_dropped_database_comes_back_with_its_password_and_a_hole_is_repaired(
         status = wait_status(agent, name, "the problem", lambda status: status["Problem"])
         assert re.search(f"cannot be restored .* missing the segment {lost}", status["Problem"]), status
         assert status["RestorableTime"] == status["Backups"][0]["Time"]
-        wait_status(agent, name, "the repair", lambda status: len(status["Backups"]) == 2 and not status["Problem"])
+        wait_status(agent, name, "the repair", lambda status: has_backups(status, 2) and not status["Problem"])
         assert "without errors" in shell(agent, f"nomad-lite volume backup -verify {name}")
 
         # pg_basebackup skips symlinks.
