@@ -1,6 +1,7 @@
 """The only machine's application comes back from the bucket and one key, and a rehearsal does not stop the original."""
 
 import shlex
+import time
 
 import pytest
 from backup_support import TIMEOUT
@@ -38,12 +39,14 @@ def deploy(cluster, s3, folder, database):
         machine.cli("var", "put", f"nomad/jobs/{job}", "password=only-in-the-cluster")
     machine.cli("job", "run", "-detach", "-", given=database.job)
     machine.cli("job", "run", "-detach", "-", given=APPLICATION % (PROGRAMS, database.port))
+    # A cluster backup's ID is its time, and the first one may be older than the jobs.
+    submitted = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     database.wait_ready()
     database.environment["PGPASSWORD"] = "only-in-the-cluster"
     database.sql("alter role app password 'only-in-the-cluster'", "create table orders as select 'first' as name",
                  "copy (values ('local all all trust'), ('local replication all trust'), ('host all all all md5')) to program 'cat > pg_hba.conf'",
                  "select pg_reload_conf()")
-    until("the automatic cluster backup", lambda: "1 volume" in machine.get("/v1/cluster/backup")["Summary"], TIMEOUT)
+    until("the automatic cluster backup", lambda: any(one > submitted for one in machine.get("/v1/cluster/backup")["Backups"]), TIMEOUT)
     database.sql("insert into orders values ('after the cluster backup')")
     wait_restorable(lambda: machine.get(f"/v1/volume/backup/{database.volume}"))
     words = shlex.split(block_of("lost-servers.md", "sudo ./nomad-lite install -restore"))[2:]
