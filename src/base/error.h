@@ -36,11 +36,18 @@ enum class ErrorCode : unsigned char {
 /// The code's name as it appears in logs, for example "not found".
 std::string_view to_string(ErrorCode code);
 
+/// Defined in base/error_reason.h, so that a new reason does not recompile every file.
+enum class ErrorReason : unsigned char;
+
 struct [[nodiscard]] Error {
     ErrorCode code{ErrorCode::Internal};
     std::string message;
     /// Set by task drivers, for the hint in the job's health status.
     FailureCause cause{FailureCause::Unknown};
+    /// What code decides by where `code` is too coarse. The message is only for people.
+    ErrorReason reason{};
+    /// The status of the HTTP response that this error was made from, or 0.
+    unsigned short http_status{0};
 
     friend bool operator==(const Error&, const Error&) = default;
 };
@@ -62,6 +69,16 @@ template <class... Args>
     FailureCause cause, ErrorCode code, fmt::format_string<Args...> format, Args&&... args
 ) {
     return std::unexpected(Error{code, fmt::format(format, std::forward<Args>(args)...), cause});
+}
+
+/// As above, for a failure that callers tell apart from others with its code.
+template <class... Args>
+[[nodiscard]] std::unexpected<Error> fail(
+    ErrorReason reason, ErrorCode code, fmt::format_string<Args...> format, Args&&... args
+) {
+    return std::unexpected(
+        Error{code, fmt::format(format, std::forward<Args>(args)...), FailureCause::Unknown, reason}
+    );
 }
 
 }  // namespace nl
