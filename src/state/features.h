@@ -32,6 +32,8 @@
 //    13  resuming a running submission changes its limits within its run; submissions may halt
 //        after failures; items that run as their submitter reserve no disk;
 //        a team declares shared directories, and the time limit of a running job can change
+//    14  a job version may name its own values; a resumed submission may have other inputs;
+//        settings for the verification of backups, and for file-by-file copies
 
 #include "state/snapshot.h"
 
@@ -41,7 +43,7 @@
 namespace nl::state {
 
 /// The highest level that this binary supports.
-inline constexpr std::uint64_t kFeatureLevel = 13;
+inline constexpr std::uint64_t kFeatureLevel = 14;
 /// Ends every error about a feature that needs a higher level than the cluster's.
 inline constexpr const char* kRaiseLevelAdvice =
     "upgrade all servers, then run `nomad-lite cluster upgrade -finalize`";
@@ -288,6 +290,21 @@ inline bool has_array_repairs(const Snapshot& snapshot) {
 /// task may have the options of model::kProofsAttribute.
 inline bool has_team_settings(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 13;
+}
+
+/// A job version may name the values that `deploy` imported for it.
+inline bool has_version_values(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 14;
+}
+
+/// A resumed submission may have other inputs than its last run.
+inline bool has_changed_inputs(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 14;
+}
+
+/// Backups may be verified in turn, and a volume may accept file-by-file copies.
+inline bool has_backup_verification(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 14;
 }
 
 }  // namespace nl::state
