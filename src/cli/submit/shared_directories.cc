@@ -4,6 +4,7 @@
 #include "base/strings.h"
 #include "io/directory_identity.h"
 #include "io/entropy.h"
+#include "io/files.h"
 #include "io/unique_fd.h"
 #include "slurm/values.h"
 
@@ -74,18 +75,39 @@ bool can_hold_proofs(const std::string& parent, const std::string& own, dev_t de
     return ::access(parent.c_str(), W_OK | X_OK) == 0;
 }
 
-void delete_expired_proofs(const std::filesystem::path& today) {
-    const std::int64_t day = slurm::parse_number(today.filename().string()).value_or(0);
-    std::error_code error;
-    for (std::filesystem::directory_iterator entry(today.parent_path(), error), end;
-         !error && entry != end;
-         entry.increment(error)) {
-        const auto other = slurm::parse_number(entry->path().filename().string());
-        if (other && *other < day - kProofDaysMax) {
-            // The next submission tries again.
-            std::error_code ignored;
-            std::filesystem::remove_all(entry->path(), ignored);
+/// Where others can write, they could replace the directory with a link after any check of its
+/// path.
+io::UniqueFd open_real_directory(int parent, const std::string& name) {
+    return io::UniqueFd(
+        ::openat(parent, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+    );
+}
+
+/// This path reaches the open directory, whatever has happened to its name.
+std::vector<std::string> names_in_open_directory(const io::UniqueFd& directory) {
+    return io::list_directory(fmt::format("/proc/self/fd/{}", directory.get()))
+        .value_or(std::vector<std::string>());
+}
+
+/// It deletes only what is named like a proof. The next submission repeats whatever fails.
+void delete_expired_proofs(const io::UniqueFd& proofs, std::int64_t today) {
+    if (struct stat found{}; ::fstat(proofs.get(), &found) != 0 || found.st_uid != ::geteuid()) {
+        return;
+    }
+    for (const std::string& name : names_in_open_directory(proofs)) {
+        const bool has_expired = slurm::parse_number(name).value_or(today) < today - kProofDaysMax;
+        const io::UniqueFd day =
+            has_expired ? open_real_directory(proofs.get(), name) : io::UniqueFd();
+        if (!day) {
+            continue;
         }
+        for (const std::string& proof : names_in_open_directory(day)) {
+            if (proof.size() == 2 * kProofNameBytes &&
+                proof.find_first_not_of("0123456789abcdef") == std::string::npos) {
+                ::unlinkat(day.get(), proof.c_str(), 0);
+            }
+        }
+        ::unlinkat(proofs.get(), name.c_str(), AT_REMOVEDIR);
     }
 }
 
@@ -152,13 +174,22 @@ Result<void> write_proof(const std::string& proof) {
     constexpr const char* kPurpose =
         "other nodes need a file as proof that they share the directory, unless you name only this "
         "node";
-    const std::filesystem::path today = std::filesystem::path(proof).parent_path();
-    NL_TRY_VOID_OR(make_private_directories(today.string()), "{}", kPurpose);
-    const io::UniqueFd file(::open(proof.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR));
+    const std::filesystem::path path = proof;
+    const std::string today = path.parent_path().filename().string();
+    const auto enter = [](int parent, const std::string& name) {
+        ::mkdirat(parent, name.c_str(), S_IRWXU);
+        return open_real_directory(parent, name);
+    };
+    const io::UniqueFd proofs = enter(AT_FDCWD, directory_of_proofs(proof));
+    const io::UniqueFd day = proofs ? enter(proofs.get(), today) : io::UniqueFd();
+    const int flags = O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC;
+    const io::UniqueFd file(
+        day ? ::openat(day.get(), path.filename().c_str(), flags, S_IRUSR) : -1
+    );
     if (!file) {
         return failure("{}: cannot create {}: {}", kPurpose, proof, std::strerror(errno));
     }
-    delete_expired_proofs(today);
+    delete_expired_proofs(proofs, slurm::parse_number(today).value_or(0));
     return {};
 }
 
