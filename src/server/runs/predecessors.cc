@@ -62,7 +62,48 @@ bool is_condition_met(PredecessorState is, std::string_view until) {
                              : is == PredecessorState::Succeeded;
 }
 
+/// Returns true if a run of the job has begun since it last got other dependencies.
+bool has_met_conditions(const state::Snapshot& snapshot, const model::Job& job) {
+    std::uint64_t first = job.version;
+    for (; first > 0; --first) {
+        const auto earlier = snapshot.job_version(job.namespace_, job.id, first - 1);
+        if (earlier != nullptr && earlier->after != job.after) {
+            break;
+        }
+    }
+    return std::ranges::any_of(
+        snapshot.runs_of_job(job.namespace_, job.id),
+        [&](const model::Run& run) {
+            return run.job_create_index == job.create_index && run.job_version >= first &&
+                   has_ever_begun(snapshot, run);
+        }
+    );
+}
+
+/// Returns the index at which the run was created or last reopened.
+Index request_index(const state::Snapshot& snapshot, const model::Run& run) {
+    Index out = run.create_index;
+    for (const model::RunStep& step : snapshot.run_steps(run.id)) {
+        out = std::max(out, step.since);
+    }
+    return out;
+}
+
+bool was_active_after(
+    const state::Snapshot& snapshot, const model::Job& job, std::string_view id, Index index
+) {
+    const auto other = snapshot.job(job.namespace_, id);
+    return other != nullptr && other->create_index < job.create_index &&
+           (other->status != "dead" || other->modify_index > index);
+}
+
 }  // namespace
+
+bool has_ever_begun(const state::Snapshot& snapshot, const model::Run& run) {
+    return std::ranges::any_of(snapshot.run_steps(run.id), [](const model::RunStep& step) {
+        return !step.began.is_zero() || !step.attempts.empty();
+    });
+}
 
 std::string_view predecessor_id(const model::Dependency& dependency) {
     const std::string_view name = dependency.name;
@@ -87,11 +128,15 @@ PredecessorState predecessor_state(
                           : state_of_items(job_items(snapshot, *job, true, ListedItems::None));
 }
 
-PredecessorWait check_predecessors(const state::Snapshot& snapshot, const model::Job& job) {
+PredecessorWait check_predecessors(
+    const state::Snapshot& snapshot, const model::Job& job, const model::Run& run
+) {
     PredecessorWait wait;
+    const bool has_begun = !job.after.empty() && has_met_conditions(snapshot, job);
     for (const model::Dependency& dependency : job.after) {
         const std::string_view id = predecessor_id(dependency);
-        if (id.empty()) {
+        if (id.empty() ||
+            (has_begun && !was_active_after(snapshot, job, id, request_index(snapshot, run)))) {
             continue;
         }
         const PredecessorState is =

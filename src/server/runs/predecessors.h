@@ -26,6 +26,14 @@ struct PredecessorWait {
     bool is_hopeless{};
 };
 
-PredecessorWait check_predecessors(const state::Snapshot& snapshot, const model::Job& job);
+/// Returns true if a step of the run has ever started, also before a rerun reopened it.
+bool has_ever_begun(const state::Snapshot& snapshot, const model::Run& run);
+
+/// Decides whether `run`, whose version is `job`, may start or start again. A job that has begun
+/// has met its conditions, and its predecessors may have been collected since. It only heeds one
+/// that was running again when it was told to run.
+PredecessorWait check_predecessors(
+    const state::Snapshot& snapshot, const model::Job& job, const model::Run& run
+);
 
 }  // namespace nl::server

@@ -32,7 +32,7 @@ std::string job_wait_reason(
     const state::Snapshot& state, const model::Run& run, const model::Job& job
 ) {
     const std::string why = external_wait_reason(state, run, job.after);
-    return why.empty() ? check_predecessors(state, job).reason : why;
+    return why.empty() ? check_predecessors(state, job, run).reason : why;
 }
 
 std::string queue_wait_reason(const state::Snapshot& state, const model::Run& run) {

@@ -83,12 +83,14 @@ void Steps::track_run(const model::Run& row, const state::Snapshot& snapshot) {
     due_.insert(row.id);
     run.in_flight = in_flight;
     run.fresh = true;
+    run.is_before_start = true;
     for (std::uint32_t i = 0; i < run.steps.size(); ++i) {
         const model::RunStep* step = snapshot.run_step(row.id, (*run.graph)[i].name);
         if (step == nullptr) {
             continue;
         }
         run.fresh = run.fresh && step->state == StepState::Waiting && step->since == Index{};
+        run.is_before_start = run.is_before_start && step->state == StepState::Waiting;
         run.steps[i].seen = step->modify_index;
         run.steps[i].since = step->since;
         run.steps[i].keeps_results = step->keeps_results;
@@ -465,8 +467,11 @@ std::optional<state::commands::RunSteps> Steps::advance_run(
     if (run.needs_external_check) {
         check_external_dependencies(run, snapshot);
     }
-    if (run.fresh && !run.held && !run.waits_outside && !run.superseded && !run.job_gone) {
-        take_results(run, snapshot, wall);
+    if (!run.held && !run.waits_outside && !run.superseded && !run.job_gone) {
+        run.is_before_start = false;
+        if (run.fresh) {
+            take_results(run, snapshot, wall);
+        }
     }
     run.walk.set_busy(!run.alive_before_all.empty() && !run.job_gone);
     bool places = std::exchange(run.wants_placing, false);

@@ -116,6 +116,8 @@ private:
         bool held{false};
         /// True if no step has started.
         bool fresh{false};
+        /// True until the job's own dependencies let the run start, or start again as a whole.
+        bool is_before_start{false};
         /// Whether external dependencies must be rechecked, and whether the entire job is waiting
         /// for one.
         bool needs_external_check{false};

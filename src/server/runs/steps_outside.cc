@@ -34,9 +34,11 @@ void Steps::check_external_dependencies(Run& run, const state::Snapshot& snapsho
         return true;
     };
     // Job-level dependencies apply only until the first step starts.
-    run.waits_outside = run.fresh && std::ranges::count_if(run.job->after, is_open) > 0;
+    const model::Run* row = run.is_before_start ? snapshot.run(run.id) : nullptr;
+    run.waits_outside = row != nullptr && !has_ever_begun(snapshot, *row) &&
+                        std::ranges::count_if(run.job->after, is_open) > 0;
     if (const PredecessorWait wait =
-            run.fresh ? check_predecessors(snapshot, *run.job) : PredecessorWait{};
+            row != nullptr ? check_predecessors(snapshot, *run.job, *row) : PredecessorWait{};
         wait.is_hopeless) {
         run.waits_outside = true;
         run.why_hopeless = wait.reason;

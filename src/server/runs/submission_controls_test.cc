@@ -110,6 +110,10 @@ public:
         EXPECT_TRUE(cluster.command(change));
         cluster.advance(seconds(1));
     }
+    /// As `job again` does for a job with one step.
+    void again(const std::string& id) {
+        control(id, {.again = {{.step = stored(id).task_groups[0].name, .whole = true}}});
+    }
     void cancel(const std::string& id, std::vector<std::uint32_t> indexes) {
         control(id, {.cancelled_items = std::move(indexes)});
     }
@@ -248,6 +252,48 @@ TEST_F(SubmissionControls, AFailureEndsAChainThatCanBeResumed) {
     EXPECT_EQ(take_starts(seconds(1)), Starts{"a0+"});
     EXPECT_EQ(take_starts(), (Starts{"b0", "b1", "c0"}));
     EXPECT_EQ(outcomes("c"), "complete: succeeded");
+}
+
+TEST_F(SubmissionControls, AJobThatHasNeverBegunAlwaysChecksItsPredecessors) {
+    failing = {"a0"};
+    submit(command("a"));
+    submit(after(command("b"), "a", "succeeded"));
+    EXPECT_EQ(take_starts(), Starts{"a0"});
+    again("b");
+    EXPECT_EQ(take_starts(), Starts{});
+    EXPECT_EQ(items("b").reason, "it did not start, because job a failed");
+    failing.clear();
+    resume("a");
+    again("b");
+    EXPECT_EQ(take_starts(seconds(1)), Starts{"a0+"});
+    EXPECT_EQ(take_starts(), Starts{"b0"});
+}
+
+TEST_F(SubmissionControls, AJobThatHasBegunNeedsNoPredecessor) {
+    failing = {"a0", "b0"};
+    submit(command("a"));
+    submit(after(command("b"), "a", "failed"));
+    EXPECT_EQ(take_starts(), (Starts{"a0", "b0"}));
+    failing = {"b0"};
+    resume("a");
+    take_starts();
+    resume("b");
+    EXPECT_EQ(take_starts().size(), 1U);
+    purge("a");
+    again("b");
+    EXPECT_EQ(take_starts().size(), 1U);
+}
+
+TEST_F(SubmissionControls, AJobThatHasBegunHeedsAPredecessorThatRunsAgain) {
+    failing = {"b0"};
+    submit(command("a", 2));
+    submit(after(command("b"), "a", "succeeded"));
+    take_starts();
+    failing = {"a0"};
+    again("a");
+    resume("b");
+    EXPECT_EQ(take_starts().size(), 2U);
+    EXPECT_EQ(items("b").reason, "it did not start, because job a failed");
 }
 
 TEST_F(SubmissionControls, ASuccessOutlastsItsJob) {
