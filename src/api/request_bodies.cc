@@ -15,7 +15,7 @@ struct DescribedBody {
 constexpr std::string_view kRegistrationBody =
     "{Job Submission:JobSubmission Region:string Namespace:string EnforceIndex:boolean "
     "JobModifyIndex:integer EvalPriority:integer PolicyOverride:boolean Environment:string "
-    "Hold:boolean "
+    "Hold:boolean KeepResults:boolean "
     "PreserveCounts:boolean PreserveResources:boolean Resume:boolean}";
 
 constexpr DescribedBody kDescribedBodies[] = {

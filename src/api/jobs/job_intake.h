@@ -38,6 +38,8 @@ struct JobRequest {
     std::string environment{};
     /// The job starts only when its run is resumed.
     bool hold = false;
+    /// A resumed array keeps its successes, although its upload or its labels have changed.
+    bool keep_results = false;
     NL_FIELDS(
         JobRequest,
         (1, job),
@@ -53,7 +55,8 @@ struct JobRequest {
         (11, submission),
         (12, diff),
         (13, environment),
-        (14, hold)
+        (14, hold),
+        (15, keep_results)
     )
 };
 

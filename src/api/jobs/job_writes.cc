@@ -261,6 +261,9 @@ Outcome register_with_volumes(
         preserve(job, *old, body);
     }
     keep_stored_form(job, old.get(), context);
+    if (body.keep_results) {
+        NL_TRY_VOID(keep_array_results(job, body.resume ? old.get() : nullptr, context));
+    }
     NL_TRY(const auto& admitted, admit_job(job, old.get(), body.policy_override, context));
     if (volume_warning.empty() && has_missing_volumes(job, context)) {
         return create_missing_volume(

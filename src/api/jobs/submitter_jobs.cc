@@ -13,6 +13,7 @@
 #include "server/runs/predecessors.h"
 #include "state/commands/records.h"
 #include "state/features.h"
+#include "state/queries/continued_work.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -245,6 +246,29 @@ Result<void> prepare_hold(model::Job& job, const Context& context) {
     return {};
 }
 
+Result<void> keep_array_results(
+    model::Job& job, const model::Job* resumed, const Context& context
+) {
+    const auto is_submitted_array = [](const model::Job& one) {
+        const model::Submission submission = model::submission_of(one);
+        return submission.is_submitted && submission.is_array;
+    };
+    if (resumed == nullptr || !is_submitted_array(*resumed) || !is_submitted_array(job)) {
+        return fail(
+            ErrorCode::InvalidArgument, "KeepResults is only for resuming an array of `job submit`"
+        );
+    }
+    state::continue_work(job, *resumed);
+    if (job.meta.contains(state::kContinuedWorkMeta) && !state::has_changed_inputs(context.state)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "a resumed job cannot have another upload or source of inputs yet: {}",
+            state::kRaiseLevelAdvice
+        );
+    }
+    return {};
+}
+
 void drop_default_disk(model::Job& job, const Context& context) {
     if (!model::submission_of(job).runs_as_submitter || !state::has_array_repairs(context.state)) {
         return;
@@ -323,6 +347,9 @@ Result<void> check_submitter_job(const model::Job& job, const Context& context) 
     model::Job rest = job;
     if (model::submission_of(job).max_failures > 0) {
         rest.meta.erase(model::kMaxFailuresMeta);
+    }
+    if (state::has_changed_inputs(context.state)) {
+        rest.meta.erase(state::kContinuedWorkMeta);
     }
     NL_TRY_VOID(take_labels(rest.meta, context));
     return check_submitter_fields("Job", wire::to_value(rest));

@@ -36,6 +36,9 @@ Result<void> check_controls_level(std::string_view ability, const Context& conte
 /// Checks that the job can be submitted on hold, and makes it a workflow if it is none.
 Result<void> prepare_hold(model::Job& job, const Context& context);
 
+/// Lets `job` continue the work of the submitted array that it resumes, which may be null.
+Result<void> keep_array_results(model::Job& job, const model::Job* resumed, const Context& context);
+
 /// Removes the default reservation of disk from a new job that runs as its submitter. Its items
 /// write to the user's directory, and a node with a full disk takes no work anyway.
 void drop_default_disk(model::Job& job, const Context& context);

@@ -1,5 +1,6 @@
 #pragma once
-// The handlers that list submissions, change their time limits, and cancel or requeue single items.
+// The handlers that list submissions, change their time limits, and plan, cancel or requeue
+// single items.
 
 #include "api/routes.h"
 
@@ -7,6 +8,7 @@ namespace nl::api {
 
 Outcome list_submissions(const Request& request, const PathValues& path, const Context& context);
 
+Outcome plan_job_items(const Request& request, const PathValues& path, const Context& context);
 Outcome cancel_job_items(const Request& request, const PathValues& path, const Context& context);
 Outcome requeue_job_items(const Request& request, const PathValues& path, const Context& context);
 

@@ -42,6 +42,10 @@ struct JobItem {
     /// True if it is running, and has been told to stop.
     bool stopping{};
     std::optional<std::int64_t> stdout_bytes{};
+    /// The index under which a reused item ran, if the job's inputs have moved since.
+    std::optional<std::int64_t> earlier_index{};
+    /// Its attempts in the job's other runs, which `attempts` does not count.
+    std::int64_t earlier_attempts{};
 
     bool has_ended() const { return outcome != "waiting" && outcome != "running"; }
 
@@ -66,7 +70,9 @@ struct JobItem {
         (17, node_name),
         (18, signal),
         (19, stopping),
-        (30, stdout_bytes)
+        (30, stdout_bytes),
+        (31, earlier_index),
+        (32, earlier_attempts)
     )
 };
 
@@ -131,6 +137,14 @@ struct ItemChanges {
     std::vector<std::int64_t> unchanged{};
 
     NL_FIELDS(ItemChanges, (1, changed), (2, unchanged))
+};
+
+/// What resuming an array with a given list of inputs would do.
+struct ItemPlan {
+    /// The positions in that list of the inputs that would keep their success, in ascending order.
+    std::vector<std::int64_t> reused{};
+
+    NL_FIELDS(ItemPlan, (1, reused))
 };
 
 }  // namespace nl::model

@@ -2,6 +2,7 @@
 
 #include "model/deploy_marks.h"
 #include "model/runs/output.h"
+#include "server/runs/replaced_results.h"
 #include "state/features.h"
 #include "state/queries/items.h"
 #include "state/queries/run_values.h"
@@ -127,7 +128,11 @@ const model::RunStep* earlier_result(
     const bool has_same_items = same->count == group.count && same->each == group.each;
     const bool has_same_work = (may_be_same(*same, group) && before->meta == job.meta) ||
                                state::work_hash(*before, *same) == state::work_hash(job, group);
-    return has_same_items && has_same_work ? result : nullptr;
+    if (!has_same_items || !has_same_work) {
+        return nullptr;
+    }
+    // A later run with other inputs may have been stopped after it had replaced some results.
+    return replaced_results(snapshot, job).empty() ? result : nullptr;
 }
 
 namespace {
@@ -295,8 +300,12 @@ std::vector<model::ReusedItem> resumable_items(
     bool needs_values,
     WallTime now
 ) {
+    const std::set<Uuid> replaced = replaced_results(snapshot, job);
+    const auto is_intact = [&](const model::ItemRecord& record) {
+        return !replaced.contains(record.alloc_id);
+    };
     if (group.output.empty() && !needs_values) {
-        return state::reusable_items(snapshot.tables(), job, group, inputs);
+        return state::reusable_items(snapshot.tables(), job, group, inputs, is_intact);
     }
     const std::vector<OtherRun> all = sibling_runs(snapshot, job);
     const auto is_usable = [&](const state::VersionOfJob& version) {
@@ -321,7 +330,7 @@ std::vector<model::ReusedItem> resumable_items(
         [&](const model::ItemRecord& record) {
             const auto [at, is_new] = known.try_emplace(state::version_of_job(*record.group));
             at->second = is_new ? is_usable(at->first) : at->second;
-            return at->second && !lost.contains(record.alloc_id.str());
+            return at->second && is_intact(record) && !lost.contains(record.alloc_id.str());
         }
     );
 }

@@ -287,6 +287,41 @@ void add_alloc_facts(const state::Snapshot& snapshot, JobItem& item) {
     }
 }
 
+/// Counts the attempts of the job's other runs. Only their indexes tell equal inputs apart.
+void add_earlier_attempts(const state::Snapshot& snapshot, const model::Job& job, JobItems& out) {
+    std::multimap<std::pair<std::string_view, std::string_view>, JobItem*> by_input;
+    for (JobItem& item : out.items) {
+        by_input.emplace(
+            std::pair<std::string_view, std::string_view>(item.group, item.input), &item
+        );
+    }
+    std::map<std::pair<std::string_view, std::int64_t>, JobItem*> by_index;
+    for (JobItem& item : out.items) {
+        by_index.emplace(
+            std::pair<std::string_view, std::int64_t>(
+                item.group, item.earlier_index.value_or(item.index)
+            ),
+            &item
+        );
+    }
+    for (const ItemRecord& record :
+         state::item_records(snapshot.tables(), job.namespace_, job.id)) {
+        const model::ItemGroup& group = *record.group;
+        if (group.job_create_index != job.create_index || group.job_version >= job.version) {
+            continue;
+        }
+        const auto [first, last] = by_input.equal_range({group.name, record.input});
+        JobItem* item = first != last && std::next(first) == last ? first->second : nullptr;
+        if (const auto same = by_index.find({group.name, record.index});
+            same != by_index.end() && same->second->input == record.input) {
+            item = same->second;
+        }
+        if (item != nullptr && item->alloc_id != record.alloc_id) {
+            ++item->earlier_attempts;
+        }
+    }
+}
+
 /// `run` may be null.
 void add_wait_reason(
     const state::Snapshot& snapshot, const model::Job& job, const model::Run* run, JobItems& out
@@ -339,6 +374,9 @@ JobItems job_items(
                 item->index = index;
                 item->input = state::input_text(state::inputs_of(group, step), index);
                 item->number = model::item_number(job, index);
+                if (known->is_reused && known->record != nullptr && known->record->index != index) {
+                    item->earlier_index = known->record->index;
+                }
                 add_alloc_facts(snapshot, *item);
                 item->memory_mb = item->memory_mb > 0 ? item->memory_mb : memory_mb;
             }
@@ -347,6 +385,9 @@ JobItems job_items(
     JobItems out = list.finish(run, is_over);
     out.number = model::submission_number(job);
     out.max_failures = model::submission_of(job).max_failures;
+    if (run != nullptr && run->resumes && !out.items.empty()) {
+        add_earlier_attempts(snapshot, job, out);
+    }
     add_wait_reason(snapshot, job, run, out);
     return out;
 }

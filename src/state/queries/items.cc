@@ -4,6 +4,7 @@
 #include "base/codec.h"
 #include "model/allocation/event_cause.h"
 #include "model/allocation/task_event_words.h"
+#include "model/runs/item_indexes.h"
 #include "model/runs/node_faults.h"
 #include "model/runs/steps.h"
 #include "model/runs/submitted.h"
@@ -11,6 +12,7 @@
 #include "state/apply/applied_level.h"
 #include "state/features.h"
 #include "state/queries/attempts.h"
+#include "state/queries/continued_work.h"
 #include "state/queries/instances.h"
 #include "state/tables.h"
 
@@ -343,6 +345,7 @@ std::uint64_t work_hash(const model::Job& job, const model::TaskGroup& group) {
     model::Job of_job;
     of_job.meta = job.meta;
     of_job.meta.erase(model::kMaxFailuresMeta);
+    const auto continued = of_job.meta.extract(kContinuedWorkMeta);
     of_job.payload = job.payload;
     model::TaskGroup work;
     work.meta = group.meta;
@@ -360,7 +363,22 @@ std::uint64_t work_hash(const model::Job& job, const model::TaskGroup& group) {
         task.kill_timeout = {};
         task.shutdown_delay = {};
     }
-    return stable_hash(encode(work), stable_hash(encode(of_job)));
+    std::uint64_t hash = stable_hash(encode(work), stable_hash(encode(of_job)));
+    if (continued && continued.mapped().ends_with(fmt::format(":{}", hash))) {
+        const std::string_view text = continued.mapped();
+        std::from_chars(text.begin(), text.end(), hash);
+    }
+    return hash;
+}
+
+void continue_work(model::Job& job, const model::Job& earlier) {
+    NL_ASSERT(job.task_groups.size() == 1 && earlier.task_groups.size() == 1);
+    job.meta.erase(kContinuedWorkMeta);
+    const std::uint64_t own = work_hash(job, job.task_groups.front());
+    if (const std::uint64_t wanted = work_hash(earlier, earlier.task_groups.front());
+        wanted != own) {
+        job.meta[kContinuedWorkMeta] = fmt::format("{}:{}", wanted, own);
+    }
 }
 
 Range<ItemRecord> item_records(const Snapshot& snapshot) {
@@ -453,8 +471,8 @@ std::vector<model::ReusedItem> reusable_items(
             others.push_back(index);
         }
     }
-    // An input keeps its result when it moves in the list, but output files are stored by index.
-    for (std::size_t i = 0; inputs != nullptr && group.output.empty() && i < others.size(); ++i) {
+    const bool may_move = inputs != nullptr && !model::stores_results_by_index(job, group);
+    for (std::size_t i = 0; may_move && i < others.size(); ++i) {
         const std::string input = input_text(inputs, others[i]);
         if (const auto moved = successes.lower_bound({input, 0});
             moved != successes.end() && moved->first.first == input) {
