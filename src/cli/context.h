@@ -37,6 +37,8 @@ public:
 
     const FlagValues& flags() const { return line_.flags; }
     const std::vector<std::string>& arguments() const { return line_.arguments; }
+    /// Everything after the command's path, as it was typed.
+    const std::vector<std::string>& words() const { return line_.words; }
     /// The flags and their values, as they were typed.
     const std::vector<std::string>& flag_words() const { return line_.flag_words; }
     /// The argument at that place, or "".

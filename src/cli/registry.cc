@@ -116,6 +116,7 @@ Registry make_registry() {
     // runs/
     NL_COMMANDS(add_job_backfill_commands);
     NL_COMMANDS(add_job_cancel_commands);
+    NL_COMMANDS(add_job_items_commands);
     NL_COMMANDS(add_job_logs_commands);
     NL_COMMANDS(add_job_outputs_commands);
     NL_COMMANDS(add_job_runs_commands);

@@ -3,6 +3,7 @@
 #include "cli/output/page_link.h"
 #include "cli/output/verdict_view.h"
 #include "cli/requests/lookup.h"
+#include "cli/requests/submission_lookup.h"
 
 #include <algorithm>
 #include <array>
@@ -82,6 +83,16 @@ Result<int> run_status(Context& context) {
     }
     if (exact.size() == 1) {
         return run_other(context, route(exact[0].first), {exact[0].second});
+    }
+    const auto has_name = [&](const std::string& id) { return is_id_of_submission(id, typed); };
+    const auto jobs = matches.find("jobs");
+    if (count == 0 || (count > 1 && jobs != matches.end() && std::ranges::any_of(jobs->second, has_name))) {
+        NL_TRY(const Value job, find_submission(context, *api, typed));
+        if (!job.is_null()) {
+            return run_other(
+                context, "job status", {"-namespace=" + Doc(job)["Namespace"].text(), Doc(job)["ID"].text()}
+            );
+        }
     }
     if (count == 0) {
         context.error("No matches returned for query: \"{}\"", typed);

@@ -4,6 +4,7 @@
 #include "cli/everyday/forward.h"
 #include "cli/everyday/target.h"
 #include "cli/requests/lookup.h"
+#include "cli/requests/submission_lookup.h"
 #include "cli/runs/job_logs.h"
 
 #include <algorithm>
@@ -136,7 +137,15 @@ Result<int> run_logs(Context& context, Api& api) {
     auto target = resolver.resolve({});
     if (!target) {
         NL_TRY(const bool is_retained, has_only_retained_logs(api, context.argument(0)));
-        if (!is_retained) {
+        // `job logs` also takes a submission's name, and an input after it.
+        const bool fits_job_logs = !is_retained && context.arguments().size() <= 2 &&
+                                   !is_temporary(target.error()) &&
+                                   !resolver.is_local_service(context.argument(0));
+        NL_TRY(
+            const Value submitted,
+            fits_job_logs ? find_submission(context, api, context.argument(0)) : Value()
+        );
+        if (!is_retained && Doc(submitted)["Type"].text() != "batch") {
             return std::unexpected(target.error());
         }
         return run_forwarded(context, "job logs", flags, context.arguments());

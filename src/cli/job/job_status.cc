@@ -459,6 +459,7 @@ Result<int> list_jobs(Context& context, Api& api) {
         return print_status_objects(context, api, jobs);
     } else {
         Value::List shown = without_long_backlog(context, jobs, is_waiting_batch_job, "verbose");
+        add_submission_results(api, shown);
         show_with_verdicts(context, api, "job", std::move(shown), [&](const Value::List& judged) {
             return job_table(context, judged, api.settings().namespace_ == "*");
         });

@@ -1,9 +1,12 @@
+#include "base/shell_quote.h"
 #include "cli/context.h"
 #include "cli/everyday/target.h"
 #include "cli/follow/monitor.h"
 #include "cli/requests/lookup.h"
+#include "cli/requests/submission_lookup.h"
 #include "cli/runs/cancel_items.h"
 #include "cli/runs/queue.h"
+#include "cli/submit/read_submission.h"
 #include "cli/usage/usage_errors.h"
 
 #include <algorithm>
@@ -98,6 +101,45 @@ Result<int> stop_one(Context& context, Api& api, const std::string& typed) {
     return monitor_evaluation(context, api, evaluation);
 }
 
+/// `job logs` takes an input after the job. Here, that would stop all the other items.
+Result<void> refuse_inputs(Context& context, Api& api) {
+    const std::vector<std::string>& words = context.arguments();
+    const std::string chosen = api.settings().namespace_;
+    for (auto word = words.begin(); word + 1 < words.end(); ++word) {
+        // Stopping that job reports a word that names none.
+        NL_TRY(Value stub, or_empty_if_rejected(find_job_entry(api, *word, true)));
+        if (stub.is_null()) {
+            NL_TRY(stub, or_empty_if_rejected(find_submission(context, api, *word)));
+            api.use_namespace(chosen);
+        }
+        if (Doc(stub)["Type"].text() != "batch") {
+            continue;
+        }
+        const std::string id = Doc(stub)["ID"].text();
+        NL_TRY(const Value job, api.find_if_allowed({"job", id}, {{"namespace", Doc(stub)["Namespace"].text()}}));
+        const std::vector<std::string> inputs = texts(Doc(job)["TaskGroups"].at(0)["Each"].list());
+        for (auto later = word + 1; later != words.end() && !inputs.empty(); ++later) {
+            const bool is_input = names_input(job, *later);
+            const std::string input = is_input ? *later : nearest(*later, inputs);
+            NL_TRY(const Value other, is_input || input.empty() ? Value() : find_job_entry(api, *later, true));
+            if (!input.empty() && other.is_null()) {
+                return failure(
+                    "Nothing was stopped: \"{0}\" {1} an input of job \"{2}\".\n"
+                    "To cancel only that item: {3} job stop -item {4} {5}\n"
+                    "To stop the whole job:    {3} job stop {5}",
+                    *later,
+                    is_input ? "is" : "resembles",
+                    id,
+                    context.program(),
+                    shell_word(input),
+                    shell_word(id)
+                );
+            }
+        }
+    }
+    return {};
+}
+
 /// `job logs` and `job scale` take a group after the job, so users expect that here too. Returns the
 /// exit code if a later argument is not a job, but a service of the first one or a mistyped flag.
 Result<std::optional<int>> refuse_misread_arguments(Context& context, Api& api) {
@@ -156,6 +198,7 @@ Result<int> stop_jobs(Context& context, Api& api) {
             );
         }
     }
+    NL_TRY_VOID(refuse_inputs(context, api));
     NL_TRY(const std::optional<int> refusal, refuse_misread_arguments(context, api));
     if (refusal) {
         return *refusal;

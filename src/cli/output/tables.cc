@@ -44,6 +44,10 @@ std::string job_table(const Context& context, const Value::List& jobs, bool with
     if (judged) {
         rows[0].emplace_back("Verdict");
     }
+    const bool has_results = std::ranges::any_of(jobs, [](Doc job) { return !job["Result"].is_null(); });
+    if (has_results) {
+        rows[0].emplace_back("Result");
+    }
     for (const Value& item : jobs) {
         const Doc job(item);
         Row row{job["ID"].text()};
@@ -56,6 +60,9 @@ std::string job_table(const Context& context, const Value::List& jobs, bool with
         row.push_back(context.time(job["SubmitTime"]));
         if (judged) {
             row.push_back(job["Verdict"].text());
+        }
+        if (has_results) {
+            row.push_back(job["Result"].text_or("-"));
         }
         rows.push_back(std::move(row));
     }

@@ -68,6 +68,18 @@ void use_member_socket(const Environment& env, Connection& to, bool is_required)
     }
 }
 
+std::string own_member_namespace(const Environment& env, const ApiSettings& used) {
+    const agent::ClusterFiles files = installed_files(env);
+    const std::string socket = files.directory + model::kMemberSocket;
+    const std::string addresses = "\n" + env.read_file(files.address()).value_or("");
+    const bool is_local =
+        used.address == "unix://" + socket || addresses.contains("\n" + used.address + "\n");
+    const std::string user = ::geteuid() == 0 ? env.variable("SUDO_USER").value_or("")
+                                              : drivers::find_user_name(::geteuid()).value_or("");
+    return is_local && !user.empty() && env.file_exists(socket) ? model::member_namespace(user)
+                                                                : "";
+}
+
 bool is_local_admin_token(const Environment& env, const std::string& token) {
     return !token.empty() &&
            token == first_line_of(env.read_file(installed_files(env).token()).value_or(""));

@@ -26,4 +26,8 @@ bool is_local_admin_token(const Environment& env, const std::string& token);
 /// otherwise returns an empty string.
 std::string local_token_hint(const Environment& env, const Connection& used);
 
+/// Returns the namespace of the -here jobs of this user, or of the one who has run sudo. It is ""
+/// unless `used` reaches this machine's cluster, and that has a team.
+std::string own_member_namespace(const Environment& env, const ApiSettings& used);
+
 }  // namespace nl::cli

@@ -6,6 +6,7 @@
 #include "cli/everyday/target.h"
 #include "cli/output/tables.h"
 #include "cli/output/verdict_view.h"
+#include "cli/requests/submission_lookup.h"
 
 #include <algorithm>
 #include <set>
@@ -142,6 +143,15 @@ Result<FoundJob> find_job(
     };
     if (exact.size() == 1) {
         return found(*exact[0], false);
+    }
+    const auto has_name = [&](Doc job) { return is_id_of_submission(job["ID"].text(), typed); };
+    const bool may_be_submission =
+        jobs.empty() || (jobs.size() > 1 && std::ranges::any_of(jobs, has_name));
+    if (filter.empty() && exact.empty() && may_be_submission) {
+        NL_TRY(const Value submitted, find_submission(context, api, std::string(typed)));
+        if (!submitted.is_null()) {
+            return found(submitted, Doc(submitted)["ID"].text() != typed);
+        }
     }
     if (jobs.empty()) {
         context.error("No {}job(s) with prefix or ID \"{}\" found", kind, typed);

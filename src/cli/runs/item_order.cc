@@ -23,23 +23,32 @@ Result<ItemOrder> read_item_order(Api& api, const std::string& id) {
         const auto allocs,
         decode_rows<model::AllocListStub>(api.find_if_allowed({"job", id, "allocations"}))
     );
+    const auto name_of = [&](const model::JobItem& item, std::int64_t index) {
+        return fmt::format("{}.{}[{}]", id, item.group, index);
+    };
     std::map<std::string, const model::JobItem*> by_name;
+    // An input may have run under another index than it has now.
+    std::map<std::pair<std::uint64_t, std::string>, const model::JobItem*> by_latest_run;
     for (const model::JobItem& item : items.items) {
-        by_name.emplace(fmt::format("{}.{}[{}]", id, item.group, item.index), &item);
+        by_name.emplace(name_of(item, item.index), &item);
+        by_latest_run[{item.job_version, name_of(item, item.earlier_index.value_or(item.index))}] =
+            &item;
         // The last attempt is known even after its allocation was garbage-collected.
         out.positions[item.alloc_id.str()] = {item.index, INT64_MAX};
     }
     for (const model::AllocListStub& alloc : allocs) {
-        const auto found = by_name.find(alloc.name);
-        if (found == by_name.end()) {
-            continue;
+        const auto latest = by_latest_run.find({alloc.job_version, alloc.name});
+        const auto named = by_name.find(alloc.name);
+        const model::JobItem* item = latest != by_latest_run.end() ? latest->second
+                                     : named != by_name.end()      ? named->second
+                                                                   : nullptr;
+        if (item != nullptr) {
+            out.positions.try_emplace(
+                alloc.id.str(), item->index, static_cast<std::int64_t>(alloc.create_index.value)
+            );
         }
-        const model::JobItem& item = *found->second;
-        out.positions.try_emplace(
-            alloc.id.str(), item.index, static_cast<std::int64_t>(alloc.create_index.value)
-        );
-        if (submission.is_submitted && item.start_time != 0 &&
-            alloc.job_version < item.job_version) {
+        if (submission.is_submitted && latest == by_latest_run.end() &&
+            alloc.job_version < items.job_version && (item == nullptr || item->start_time != 0)) {
             out.replaced.insert(alloc.id.str());
         }
     }

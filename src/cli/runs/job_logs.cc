@@ -1,6 +1,7 @@
 #include "cli/runs/job_logs.h"
 
 #include "base/bytes.h"
+#include "cli/everyday/forward.h"
 #include "cli/everyday/target.h"
 #include "cli/output/tables.h"
 #include "cli/requests/decode.h"
@@ -9,6 +10,7 @@
 #include "cli/runs/item_order.h"
 #include "cli/runs/raw_logs.h"
 #include "cli/runs/since.h"
+#include "cli/submit/read_submission.h"
 #include "cli/usage/usage_errors.h"
 #include "model/answers/item_responses.h"
 #include "model/deleted_logs.h"
@@ -241,6 +243,13 @@ public:
         partial.source = names_.of(allocation);
         if (const auto at = order_.positions.find(allocation); at != order_.positions.end()) {
             partial.item = at->second;
+            // An item's index changes if the inputs before it do.
+            if (const std::size_t index = partial.source.rfind('[');
+                index != std::string::npos && !context_.on("failed")) {
+                partial.source.replace(
+                    index, std::string::npos, fmt::format("[{}]", at->second.first)
+                );
+            }
         }
         if (names_.has_several_tasks(allocation) || frame["GroupTasks"].integer() > 1) {
             partial.source += "/" + frame["Task"].text();
@@ -498,6 +507,16 @@ Result<int> print_job_logs(Context& context, Api& api, std::vector<JobService> s
     NL_TRY_VOID(choose_run(context, api, *found));
     if (const std::string name = context.argument(1); !name.empty()) {
         auto named = services_named(api, found->id, name);
+        if (!named && !is_temporary(named.error())) {
+            NL_TRY(const Value job, api.find_if_allowed({"job", found->id}));
+            // -item explains an unknown input better than the list of groups would.
+            if (names_input(job, name) ||
+                (read_submission(job).is_array && flag_name(name).empty())) {
+                std::vector<std::string> flags = scope_flags(api);
+                flags.push_back("-item=" + name);
+                return run_forwarded(context, "job logs", flags, {found->id});
+            }
+        }
         if (!named && !flag_name(name).empty()) {
             return report_unknown_flag(context, name);
         }
@@ -560,7 +579,7 @@ Result<int> print_service_logs(Context& context, const std::vector<JobService>& 
 
 void add_job_logs_commands(Registry& registry) {
     registry.add("job logs", "Show the output of all tasks of a job", run_job_logs)
-        .usage("[options] <job> [<group>]")
+        .usage("[options] <job> [<group> | <input>]")
         .arguments(1, 2, "one or two arguments: <job> [<group>]")
         .help(
             "Prints the logs of a job's tasks. Each line is prefixed with its group or step, and "
@@ -571,7 +590,7 @@ void add_job_logs_commands(Registry& registry) {
         .example("job logs -f -n 20 web")
         .example("job logs -since 12h -stderr web")
         .example("job logs -failed etl load")
-        .example("job logs -item data/b.csv fit-3fa9c2d1")
+        .example("job logs fit-3fa9c2d1 data/b.csv")
         .example("job logs -raw fit-3fa9c2d1 > all.csv")
         .bool_flag(
             "raw",

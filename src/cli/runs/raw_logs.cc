@@ -107,7 +107,7 @@ private:
     Result<void> copy_file(const model::JobItem& item, std::string_view stream, const LogSink& sink)
         const {
         const std::string path = item_file_path(submission_, file_of(stream), item, input_of(item));
-        return copy_item_file(submission_, path, std::nullopt, sink);
+        return copy_item_file(submission_, path, {}, sink);
     }
 
     void print_errors(const model::JobItem& item, const std::string& task) {

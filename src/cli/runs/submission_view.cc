@@ -5,11 +5,13 @@
 #include "cli/output/format.h"
 #include "cli/output/one_line.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/submission_lookup.h"
 #include "cli/submit/read_submission.h"
 #include "model/answers/item_responses.h"
 #include "model/runs/item_row.h"
 
 #include <algorithm>
+#include <map>
 
 namespace nl::cli {
 namespace {
@@ -44,8 +46,8 @@ std::string with_placeholders(std::string text, const std::vector<std::string>& 
     return text;
 }
 
-/// Returns the command as its user would type it, without the shell that `job submit` has added.
-std::string submitted_command(const model::Submission& submission, Doc config) {
+/// Leaves out the shell that `job submit` has added.
+std::string command_in_config(const model::Submission& submission, Doc config) {
     const bool is_here = submission.runs_as_submitter;
     std::vector<std::string> words = texts(config[is_here ? "shell" : "entrypoint"].list());
     if (!config["command"].is_null()) {
@@ -120,24 +122,64 @@ void show_running_inputs(const Context& context, Api& api, const std::string& id
 
 }  // namespace
 
+std::string submitted_command(Doc job) {
+    return command_in_config(
+        read_submission(job), job["TaskGroups"].at(0)["Tasks"].at(0)["Config"]
+    );
+}
+
 void show_submission(const Context& context, Api& api, Doc job) {
     const model::Submission submission = read_submission(job);
     if (!submission.is_submitted || job["TaskGroups"].list().size() != 1) {
         return;
     }
     const Doc group = job["TaskGroups"].at(0);
-    const Doc config = group["Tasks"].at(0)["Config"];
-    Pairs pairs{{"Command", without_controls(submitted_command(submission, config))}};
+    Pairs pairs{{"Command", without_controls(submitted_command(job))}};
     if (!submission.directory.empty()) {
         pairs.emplace_back("Directory", without_controls(submission.directory));
     }
     if (const Duration limit{group["MaxRunDuration"].integer()}; limit.ns > 0) {
         pairs.emplace_back("Time Limit", short_duration(limit));
     }
+    if (submission.is_array) {
+        pairs.emplace_back(
+            "Outcomes",
+            fmt::format("{} job items {}", context.program(), shell_word(job["ID"].text()))
+        );
+    }
     context.ui().section("Submission");
     context.ui().line(key_values(pairs));
     if (submission.is_array && job["Status"].text() != "dead") {
         show_running_inputs(context, api, job["ID"].text());
+    }
+}
+
+void add_submission_results(Api& api, Value::List& jobs) {
+    const auto may_have_result = [](Doc job) {
+        return job["Status"].text() == "dead" && is_id_of_submission(job["ID"].text());
+    };
+    if (std::ranges::none_of(jobs, may_have_result)) {
+        return;
+    }
+    const auto key = [](Doc one) { return std::pair(one["Namespace"].text(), one["ID"].text()); };
+    std::map<std::pair<std::string, std::string>, std::string> results;
+    const Value described = api.get_for_display({"jobs"}, {{"meta", "true"}});
+    for (const Doc job : Doc(described).list()) {
+        if (may_have_result(job) && read_submission(job).is_submitted) {
+            results.emplace(key(job), "");
+        }
+    }
+    const Value runs = api.get_for_display({"jobs", "runs"});
+    for (const Doc run : Doc(runs).list()) {
+        if (const auto found = results.find(key(run));
+            found != results.end() && found->second.empty()) {
+            found->second = run["Status"].text() == "complete" ? "succeeded" : run["Status"].text();
+        }
+    }
+    for (Value& job : jobs) {
+        if (const auto found = results.find(key(job)); found != results.end()) {
+            job.as_map()->emplace("Result", found->second);
+        }
     }
 }
 

@@ -8,7 +8,9 @@
 #include "model/runs/item_row.h"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
+#include <map>
 #include <optional>
 #include <ranges>
 #include <set>
@@ -230,11 +232,31 @@ Result<void> check_table_header(InputTable& table) {
     return {};
 }
 
-/// Returns what the braces enclose that name no column, and whether any name one by its name.
-std::pair<std::set<std::string>, bool> unknown_column_names(
+/// Returns true if the braces from `open` to `close` enclose a name that is a part of a path, as in
+/// out/{name}, {name}.txt or > {name}. The programs of awk and sed have braces after a slash too.
+bool is_name_in_path(std::string_view word, std::size_t open, std::size_t close) {
+    constexpr std::array<std::string_view, 7> kStatements{
+        "print", "next", "exit", "getline", "p", "d", "q"
+    };
+    constexpr std::string_view kSeparators = " \t\n;|&()<>";
+    const std::string_view name = word.substr(open + 1, close - open - 1);
+    if (name.find_first_of(",;:$=()\"'") != std::string_view::npos || name.contains("..") ||
+        std::ranges::count(kStatements, strings::split(strings::trim(name), " ").front()) > 0) {
+        return false;
+    }
+    const std::size_t start = word.find_last_of(kSeparators, open) + 1;
+    const std::string_view path =
+        word.substr(start, word.find_first_of(kSeparators, close) - start);
+    return path.find_first_of("/.") != std::string_view::npos ||
+           strings::trim_right(word.substr(0, start)).ends_with('>');
+}
+
+/// Returns what the braces enclose that name no column, each with whether it is a part of a path,
+/// and whether any braces name a column by its name.
+std::pair<std::map<std::string, bool>, bool> unknown_column_names(
     std::span<const std::string> words, std::span<const std::string> columns
 ) {
-    std::set<std::string> unknown;
+    std::map<std::string, bool> unknown;
     bool has_known_name = false;
     for (const std::string& word : words) {
         for (std::size_t at = word.find('{'); at != std::string::npos;
@@ -249,7 +271,7 @@ std::pair<std::set<std::string>, bool> unknown_column_names(
             if (const auto mark = model::input_mark_at(word, at, columns)) {
                 has_known_name = has_known_name || (mark->column && !is_whole_number(inside));
             } else if (!inside.empty()) {
-                unknown.insert(inside);
+                unknown[inside] = unknown[inside] || is_name_in_path(word, at, end);
             }
         }
     }
@@ -322,15 +344,15 @@ Result<std::vector<std::string>> check_column_names(
     const std::vector<std::string>& columns = table.header.values;
     const auto [unknown, has_known_name] = unknown_column_names(words, columns);
     std::vector<std::string> warnings;
-    for (const std::string& name : unknown) {
+    for (const auto& [name, is_in_path] : unknown) {
         if (!has_known_name && !is_whole_number(name)) {
             NL_TRY_VOID(check_header_is_right(table, name));
         }
-        const auto is_near = [&](const std::string& column) {
-            return strings::edit_distance(lower_case(column), lower_case(name)) <=
-                   name.size() / kCharactersPerTypo;
+        const auto is_near = [typed = lower_case(name)](const std::string& column) {
+            return strings::edit_distance(lower_case(column), typed) <=
+                   typed.size() / kCharactersPerTypo;
         };
-        if (is_whole_number(name) || std::ranges::any_of(columns, is_near)) {
+        if (is_in_path || is_whole_number(name) || std::ranges::any_of(columns, is_near)) {
             warnings.push_back(fmt::format(
                 "{{{}}} names no column of {}, so it stays as it is. The columns are: {}",
                 name,

@@ -93,6 +93,28 @@ TEST(InputTable, AHeaderThatTheCommandDoesNotNameIsShown) {
     EXPECT_EQ(check_column_names(*table, std::vector<std::string>{"{Results}"})->size(), 0U);
 }
 
+TEST(InputTable, AnUnknownNameGetsAWarningOnlyInAPath) {
+    const Result<InputTable> table = read_input_table("sample,size\nx,1\n", "t.csv");
+    ASSERT_TRUE(table.has_value());
+    const auto warnings = [&](const std::string& word) {
+        return check_column_names(*table, std::vector<std::string>{"{size}", word})->size();
+    };
+    for (const char* word :
+         {"out/{name}", "{name}.txt", "seq 3 > {name}", "--out=a/{my name}/b", "cp {name/.} x"}) {
+        EXPECT_EQ(warnings(word), 1U) << word;
+    }
+    for (const char* word :
+         {"awk '{print}' > out/{sample}.txt",
+          "awk '/x/{print $1}' a.txt",
+          "sed -n '/x/{p}'",
+          "${HOME}/out",
+          "cp a.{txt,csv} out/",
+          "ls out/{a..c}",
+          "jq {name} a.json"}) {
+        EXPECT_EQ(warnings(word), 0U) << word;
+    }
+}
+
 TEST(InputTable, TheCommandRevealsATitleThatFits) {
     EXPECT_TRUE(table_as_read("Results,2026\nname,size\nx,1\n", "{name}").contains("but line 2 has")
     );

@@ -34,7 +34,7 @@ std::string item_file_path(
 Result<void> copy_item_file(
     const model::Submission& submission,
     const std::string& path,
-    std::optional<std::int64_t> last_bytes,
+    const FileTail& tail,
     const std::function<void(std::string_view)>& sink
 ) {
     constexpr std::size_t kChunkBytes = 64U << 10;
@@ -50,7 +50,8 @@ Result<void> copy_item_file(
     }
     const std::int64_t size = status.st_size;
     std::string chunk(kChunkBytes, '\0');
-    for (std::int64_t at = size - std::min(size, last_bytes.value_or(size)); at < size;) {
+    const std::int64_t added = size >= tail.earlier_size ? size - tail.earlier_size : size;
+    for (std::int64_t at = size - std::min(added, tail.bytes_max); at < size;) {
         const ssize_t count = ::pread(file.get(), chunk.data(), chunk.size(), at);
         if (count <= 0) {
             return failure("\"{}\" could not be read to its end", path);

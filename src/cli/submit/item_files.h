@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -22,12 +21,18 @@ std::string item_file_path(
     std::string_view input
 );
 
-/// Copies a regular file, or only its last bytes. It opens nothing unless this process belongs to
-/// the submitter, who could otherwise have an administrator read any file.
+struct FileTail {
+    std::int64_t bytes_max{INT64_MAX};
+    /// What the file held before is left out, unless it has been emptied since.
+    std::int64_t earlier_size{};
+};
+
+/// Copies a regular file, or only its end. It opens nothing unless this process belongs to the
+/// submitter, who could otherwise have an administrator read any file.
 Result<void> copy_item_file(
     const model::Submission& submission,
     const std::string& path,
-    std::optional<std::int64_t> last_bytes,
+    const FileTail& tail,
     const std::function<void(std::string_view)>& sink
 );
 

@@ -9,6 +9,7 @@
 #include "cli/deploy/image_packer.h"
 #include "cli/deploy/job_images.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/submission_lookup.h"
 #include "cli/submit/here_job.h"
 #include "cli/submit/here_limits.h"
 #include "cli/submit/here_placement.h"
@@ -16,6 +17,8 @@
 #include "cli/submit/item_command.h"
 #include "cli/submit/item_session.h"
 #include "cli/submit/output_files.h"
+#include "cli/submit/recorded_source.h"
+#include "cli/submit/resume_inputs.h"
 #include "cli/submit/shared_directories.h"
 #include "cli/submit/stop_on_interrupt.h"
 #include "cli/submit/submission.h"
@@ -26,6 +29,7 @@
 #include "drivers/files/file_times.h"
 #include "model/runs/item_template.h"
 #include "model/runs/submitted.h"
+#include "model/runs/submitter.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -177,11 +181,12 @@ Result<void> upload_submitted_files(
 }
 
 /// If -after or -after-any is given, it replaces the dependencies of a job that is resumed.
-void add_predecessors(const Context& context, Value& job) {
+Result<void> add_predecessors(const Context& context, Api& api, Value& job) {
     Value::List after;
     for (const auto& [flag, until] :
          {std::pair("after", "succeeded"), std::pair("after-any", "completed")}) {
-        for (const std::string& id : context.flags().list(flag)) {
+        for (const std::string& typed : context.flags().list(flag)) {
+            NL_TRY(const std::string id, predecessor_named(context, api, typed));
             after.emplace_back(Value::Map{
                 {"Name", std::string(model::kSubmissionDependency) + id}, {"Until", until}
             });
@@ -190,6 +195,7 @@ void add_predecessors(const Context& context, Value& job) {
     if (!after.empty()) {
         job.as_map()->insert_or_assign("After", std::move(after));
     }
+    return {};
 }
 
 constexpr const char* kFailureLimitIsUnknown =
@@ -246,12 +252,12 @@ void announce_pause(const Context& context, Api& api, const model::JobItems& bef
         counts_for_display(api, before.job_id).job_version <= before.job_version) {
         return;
     }
-    const bool changes_order = !first_given_flag(context, {"after", "after-any"}).empty();
+    const bool needs_new_run = !first_given_flag(context, {"after", "after-any", "reread"}).empty();
     context.ui().warn(fmt::format(
         "The array pauses: no item starts, and its counts show none, until its {} ended.{}",
         before.running == 1 ? "running item has"
                             : fmt::format("{} running items have", before.running),
-        changes_order
+        needs_new_run
             ? ""
             : " Once the servers' upgrade to this release is final, new limits apply at once."
     ));
@@ -260,7 +266,7 @@ void announce_pause(const Context& context, Api& api, const model::JobItems& bef
 Result<int> register_submitted_job(
     const Context& context, Api& api, Value job, std::string directory, Value::Map request
 ) {
-    add_predecessors(context, job);
+    NL_TRY_VOID(add_predecessors(context, api, job));
     NL_TRY(SubmittedJob submitted, submitted_job_of(std::move(job), std::move(directory)));
     request["Job"] = submitted.job;
     const model::Submission submission = model::submission_of(submitted.spec);
@@ -322,7 +328,7 @@ Result<int> submit_here(
     options.environment.merge(current_environment(context));
     NL_TRY(options.files, read_output_flags(context, files));
     NL_TRY(HereRequest here, prepare_here_job(context, api, options));
-    record_input_patterns(context, api, here.job);
+    record_input_source(api, files, true, here.job);
     warn_of_ignored_environment(context, added);
     NL_TRY_VOID(write_proof(here.proof));
     return register_submitted_job(context, api, std::move(here.job), ".", std::move(here.request));
@@ -358,7 +364,8 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
     }
     // It comes first, because it also explains a pattern that matches nothing yet.
     warn_of_early_inputs(context);
-    NL_TRY(const SubmittedFiles files, select_submitted_files(context));
+    NL_TRY(const FileSelection selection, file_selection_of_flags(context));
+    NL_TRY(const SubmittedFiles files, select_submitted_files(context, selection));
     warn_of_slurm_directives(context);
     warn_of_parallel_syntax(context);
     if (!context.on("here")) {
@@ -399,7 +406,7 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
         directory = strings::clean_path(context.text("upload"));
     }
     NL_TRY(Value job, submission_job(context, submission, file));
-    record_input_patterns(context, *api, job);
+    record_input_source(*api, files, false, job);
     for (const auto& [field, value] :
          {std::pair("Namespace", api->settings().namespace_),
           std::pair("Region", api->settings().region)}) {
@@ -418,7 +425,11 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
     );
 }
 
-Result<SubmittedJob> read_submitted_job(const Context& context, Api& api, const std::string& id) {
+Result<SubmittedJob> read_submitted_job(
+    const Context& context, Api& api, const std::string& typed
+) {
+    NL_TRY(const Value entry, find_submission(context, api, typed));
+    const std::string id = Doc(entry)["ID"].text_or(typed);
     NL_TRY_OR(Value found, api.get({"job", id}), "Error reading job \"{}\"", id);
     NL_TRY(
         SubmittedJob out,
@@ -445,6 +456,92 @@ Result<void> record_explicit_limit(
     return add_submission_note(api, submitted, model::explicit_parallel_note());
 }
 
+/// Gives the job the inputs that were read again, and the directory in which they were found.
+Result<void> change_inputs(
+    const Context& context, Api& api, const SubmittedFiles& files, SubmittedJob& submitted
+) {
+    Value::Map& group = *submitted.job.as_map()->at("TaskGroups").as_list()->front().as_map();
+    group["Each"] = Value::List(files.inputs.begin(), files.inputs.end());
+    group["Count"] = std::ssize(files.inputs);
+    record_input_source(api, files, model::runs_as_submitter(submitted.group()), submitted.job);
+    if (!files.upload) {
+        return {};
+    }
+    Submission sent;
+    NL_TRY_VOID(upload_submitted_files(context, api, files, sent));
+    Value::Map& task = *group.at("Tasks").as_list()->front().as_map();
+    (*task.at("Artifacts").as_list()->front().as_map())["GetterSource"] = "image::" + sent.upload;
+    const auto& disk = submitted.group().ephemeral_disk;
+    if (const std::int64_t size = default_item_disk_mb(sent); disk && disk->size_mb < size) {
+        change_item_limits(submitted.job, {.disk_mb = size});
+    }
+    if (!files.collect.empty() && !context.flags().given("to")) {
+        submitted.directory = files.directory;
+    }
+    return {};
+}
+
+constexpr const char* kFractionNeedsHere =
+    "a fraction for -cpus requires -here; other items share cores unless -cpus is given";
+
+Result<int> resume_submitted_job(
+    const Context& context, Api& api, SubmittedJob submitted, const ItemLimits& limits
+) {
+    const model::Submission submission = model::submission_of(submitted.spec);
+    if (limits.millicores && !submission.runs_as_submitter) {
+        return context.usage_error(kFractionNeedsHere);
+    }
+    if (limits.max_failures && !(submission.is_submitted && submission.is_array)) {
+        return context.usage_error("Flag -max-failures requires an array of `job submit`");
+    }
+    std::optional<RereadInputs> reread;
+    if (context.on("reread")) {
+        NL_TRY_OR(
+            reread,
+            reread_inputs(context, submitted),
+            "Cannot read the inputs of job \"{}\" again",
+            submitted.spec.id
+        );
+    } else {
+        mention_changed_source(context, submitted);
+    }
+    if (context.on("dry-run")) {
+        return print_resume_plan(context, api, submitted, reread ? &reread->changes : nullptr);
+    }
+    Value::Map request{{"Resume", true}};
+    if (reread) {
+        NL_TRY_VOID(announce_input_changes(context, api, submitted, reread->changes));
+        request["KeepResults"] = true;
+    }
+    NL_TRY_VOID_OR(await_stopped_items(context, api, submitted), "Error reading the items");
+    // The earlier results are found by the earlier inputs, so the copy keeps those.
+    SubmittedJob next = submitted;
+    if (reread) {
+        NL_TRY_VOID(change_inputs(context, api, reread->files, next));
+        submitted.directory = next.directory;
+    }
+    NL_TRY_VOID_OR(
+        discard_lost_results(context, api, submitted), "Error checking the earlier results"
+    );
+    warn_of_unenforced_memory(context, api, submitted.task().driver);
+    NL_TRY_VOID_OR(record_explicit_limit(api, submitted, limits), "Error setting -max-parallel");
+    change_item_limits(next.job, with_rescaled_memory(limits, submitted.task()));
+    next.job.as_map()->insert_or_assign("Stop", false);
+    return register_submitted_job(
+        context, api, std::move(next.job), next.directory, std::move(request)
+    );
+}
+
+/// Runs this command line again, with one more flag and without `dropped` words at its end.
+Result<int> submit_with_flag(
+    const Context& context, const std::string& flag, std::ptrdiff_t dropped
+) {
+    std::vector<std::string> words{flag};
+    words.insert(words.end(), context.words().begin(), context.words().end() - dropped);
+    NL_TRY(Context other, context.routed("job submit", words));
+    return other.run();
+}
+
 Result<int> run_cluster_job_submit(Context& context) {
     if (const std::string problem = submit_usage_problem(context); !problem.empty()) {
         return context.usage_error(problem);
@@ -454,38 +551,24 @@ Result<int> run_cluster_job_submit(Context& context) {
         return context.usage_error(limits.error().message);
     }
     const std::string mode = first_given_flag(context, {"attach", "resume"});
-    const char* const needs_here =
-        "a fraction for -cpus requires -here; other items share cores unless -cpus is given";
     if (mode.empty() && limits->millicores && !context.on("here")) {
-        return context.usage_error(needs_here);
+        return context.usage_error(kFractionNeedsHere);
     }
     if (mode.empty()) {
-        return submit_new_job(context, *limits);
+        return means_late_dry_run(context) ? submit_with_flag(context, "-dry-run", 1)
+                                           : submit_new_job(context, *limits);
     }
     NL_TRY(Api* const api, context.api());
+    const bool has_namespace =
+        !api->settings().namespace_.empty() || context.flags().given("namespace");
     NL_TRY(SubmittedJob submitted, read_submitted_job(context, *api, context.text(mode)));
-    if (mode == "attach") {
-        return wait_for_submitted_job(context, *api, submitted);
+    if (const std::string& ns = submitted.spec.namespace_;
+        !has_namespace && model::is_member_namespace(ns)) {
+        // That flag selects the member's own connection, and no token may resume such a job.
+        return submit_with_flag(context, "-namespace=" + ns, 0);
     }
-    const model::Submission submission = model::submission_of(submitted.spec);
-    if (limits->millicores && !submission.runs_as_submitter) {
-        return context.usage_error(needs_here);
-    }
-    if (limits->max_failures && !(submission.is_submitted && submission.is_array)) {
-        return context.usage_error("Flag -max-failures requires an array of `job submit`");
-    }
-    mention_new_matches(context, submitted);
-    NL_TRY_VOID_OR(await_stopped_items(context, *api, submitted), "Error reading the items");
-    NL_TRY_VOID_OR(
-        discard_lost_results(context, *api, submitted), "Error checking the earlier results"
-    );
-    warn_of_unenforced_memory(context, *api, submitted.task().driver);
-    NL_TRY_VOID_OR(record_explicit_limit(*api, submitted, *limits), "Error setting -max-parallel");
-    change_item_limits(submitted.job, with_rescaled_memory(*limits, submitted.task()));
-    submitted.job.as_map()->insert_or_assign("Stop", false);
-    return register_submitted_job(
-        context, *api, std::move(submitted.job), submitted.directory, {{"Resume", true}}
-    );
+    return mode == "attach" ? wait_for_submitted_job(context, *api, submitted)
+                            : resume_submitted_job(context, *api, std::move(submitted), *limits);
 }
 
 /// Only the last job would count, and so hide the failure of another.
@@ -516,6 +599,7 @@ void add_job_submit_commands(Registry& registry) {
             "timed out, and 137 if it ran out of memory. An array returns 0 if every item "
             "succeeded, and otherwise 1. Both return 2 if no node can run the job, and 3 if it was "
             "stopped.\n\n"
+            "An earlier job is named by its ID, by its -name, or as \"last\".\n\n"
             "While a batch queue runs at its default address, a command with no flag other than "
             "-image goes to that queue."
         )
@@ -527,6 +611,7 @@ void add_job_submit_commands(Registry& registry) {
         .example("job submit -here -dry-run -each-row runs.csv -- python fit.py {sample} {size}")
         .example("job submit -here -after fit-3fa9c2d1 -stdout report.txt -- python merge.py")
         .example("job submit -wait -memory 8G -resume fit-3fa9c2d1")
+        .example("job submit -wait -reread -resume last")
         .bool_flag("wait", "Wait for the job, and download its results.")
         .bool_flag("here", "Run the command as you, in this directory and environment.")
         .text_flag(
@@ -538,9 +623,12 @@ void add_job_submit_commands(Registry& registry) {
             "With -here, run the command for each row of this CSV or TSV file, which has a header. "
             "{NAME} and {1} are its columns."
         )
+        .list_flag("each-value", "Run the command for this input. Repeat the flag for each one.")
         .text_flag("name", "The readable part of the job's ID. Defaults to the command's name.")
         .bool_flag(
-            "dry-run", "Print the commands that would run. Nothing is uploaded or submitted."
+            "dry-run",
+            "Print the commands that would run, or with -resume why each input would. Nothing is "
+            "uploaded or submitted."
         )
         .integer_flag(
             "max-failures", "Start no more items once this many have failed; 0 means no limit."
@@ -551,8 +639,8 @@ void add_job_submit_commands(Registry& registry) {
             "With -here, write each item's standard output to this file, such as 'logs/{/.}.txt'."
         )
         .text_flag("stderr", "The same for standard error. A retry appends to this file.")
-        .list_flag("after", "Start only after the job with this ID has succeeded.")
-        .list_flag("after-any", "Start only after the job with this ID has ended in any way.")
+        .list_flag("after", "Start only after this job has succeeded.")
+        .list_flag("after-any", "Start only after this job has ended in any way.")
         .text_flag("upload", "Run the command in a copy of this directory.")
         .list_flag(
             "each",
@@ -591,6 +679,11 @@ void add_job_submit_commands(Registry& registry) {
         .flag(single_job_flag(
             "resume", "Run the items of this job that have not succeeded, with the given limits."
         ))
+        .bool_flag(
+            "reread",
+            "With -resume, read the inputs again. New and changed ones run, and removed ones do "
+            "not."
+        )
         .alias("submit");
     add_batch_queue_submit_form(registry);
     add_job_shell_command(registry);

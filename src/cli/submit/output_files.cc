@@ -17,8 +17,8 @@ namespace {
 
 /// Returns the same text for every name of a file, also through links and before it exists.
 std::string identity_of_output(const std::string& directory, const std::string& name) {
-    const std::filesystem::path path = std::filesystem::path(directory) / name;
     std::error_code error;
+    const std::filesystem::path path = std::filesystem::absolute(directory, error) / name;
     const std::filesystem::path resolved = std::filesystem::weakly_canonical(path, error);
     struct stat file{};
     if (::stat((error ? path : resolved).c_str(), &file) == 0) {
@@ -28,10 +28,11 @@ std::string identity_of_output(const std::string& directory, const std::string& 
 }
 
 /// Returns the columns whose whole values the command gets.
-std::set<std::size_t> columns_in_command(const Context& context, const SubmittedFiles& files) {
+std::set<std::size_t> columns_in_command(
+    const std::vector<std::string>& command, const SubmittedFiles& files
+) {
     std::set<std::size_t> out;
-    for (const std::string& word :
-         with_appended_input(context.arguments(), {.columns = files.columns})) {
+    for (const std::string& word : with_appended_input(command, {.columns = files.columns})) {
         for (std::size_t at = word.find('{'); at != std::string::npos;
              at = word.find('{', at + 1)) {
             const auto mark = model::input_mark_at(word, at, files.columns);
@@ -62,7 +63,7 @@ Result<std::pair<std::string, std::string>> split_home(
 
 class OutputNames {
 public:
-    OutputNames(const Context& context, const SubmittedFiles& files)
+    OutputNames(const std::vector<std::string>& command, const SubmittedFiles& files)
         : files_(files), null_(identity_of_output("/", "/dev/null")) {
         for (const std::string& input :
              files.columns.empty() ? files.inputs : std::vector<std::string>()) {
@@ -70,19 +71,29 @@ public:
         }
         // A column that the command reads as a file must not be emptied either. One that only names
         // the output file is what the user has asked for.
-        for (const std::size_t column : columns_in_command(context, files)) {
+        for (const std::size_t column : columns_in_command(command, files)) {
             for (const std::string& input : files.inputs) {
                 const std::string value = model::split_row(input, files.columns.size()).at(column);
                 inputs_.emplace(identity_of_output(files.directory, value), value);
             }
         }
-        for (const char* flag : {"each-line", "each-row"}) {
-            if (const std::string list = context.text(flag); !list.empty() && list != "-") {
-                inputs_.emplace(identity_of_output(files.directory, list), list);
-            }
+        if (const std::string list = files.source.file(); !list.empty() && list != "-") {
+            inputs_.emplace(identity_of_output(".", list), list);
         }
     }
 
+    /// `name` is a template.
+    Result<void> add_all(const char* flag, const std::string& name) {
+        for (std::size_t item = 0; item < std::max<std::size_t>(files_.inputs.size(), 1); ++item) {
+            const std::string_view input =
+                files_.inputs.empty() ? "" : std::string_view(files_.inputs[item]);
+            const model::ItemFacts facts{.input = input, .columns = files_.columns.size()};
+            NL_TRY_VOID(add(flag, model::expand_template(name, facts), item));
+        }
+        return {};
+    }
+
+private:
     Result<void> add(const char* flag, const std::string& name, std::size_t item) {
         const std::string identity = identity_of_output(files_.directory, name);
         if (identity == null_) {
@@ -120,7 +131,6 @@ public:
         return {};
     }
 
-private:
     const SubmittedFiles& files_;
     const std::string null_;
     /// Both are by identity_of_output().
@@ -151,19 +161,36 @@ Result<ItemFiles> read_output_flags(const Context& context, const SubmittedFiles
             );
         }
         if (!names) {
-            names.emplace(context, files);
+            names.emplace(context.arguments(), files);
         }
-        for (std::size_t item = 0; item < std::max<std::size_t>(files.inputs.size(), 1); ++item) {
-            const std::string_view input =
-                files.inputs.empty() ? "" : std::string_view(files.inputs[item]);
-            NL_TRY_VOID(names->add(
-                flag,
-                model::expand_template(*text, {.input = input, .columns = files.columns.size()}),
-                item
-            ));
-        }
+        NL_TRY_VOID(names->add_all(flag, *text));
     }
     return out;
+}
+
+Result<void> check_output_files(
+    const model::Submission& submission, const std::string& command, const SubmittedFiles& files
+) {
+    std::optional<OutputNames> names;
+    for (const auto& [flag, name] :
+         {std::pair("stdout", submission.stdout_file), std::pair("stderr", submission.stderr_file)
+         }) {
+        if (name.empty()) {
+            continue;
+        }
+        // Only sbatch writes such names. The numbers belong to the positions in the first list.
+        if (model::expand_template(name, {.item_number = 1}) != model::expand_template(name, {})) {
+            return failure(
+                "its output files are named after the numbers of its items, so one input would "
+                "overwrite the file of another: submit the new inputs as another job"
+            );
+        }
+        if (!names) {
+            names.emplace(std::vector{command}, files);
+        }
+        NL_TRY_VOID(names->add_all(flag, name));
+    }
+    return {};
 }
 
 }  // namespace nl::cli

@@ -4,6 +4,7 @@
 #include "model/runs/item_row.h"
 #include "wire/json.h"
 
+#include <algorithm>
 #include <set>
 
 namespace nl::cli {
@@ -44,6 +45,11 @@ std::string full_input(Doc job, const std::string& typed) {
         }
     }
     return similar.size() == 1 && !typed.empty() ? *similar.begin() : typed;
+}
+
+bool names_input(Doc job, const std::string& typed) {
+    const Value::List& inputs = job["TaskGroups"].at(0)["Each"].list();
+    return std::ranges::count(inputs, Value(full_input(job, typed))) > 0;
 }
 
 }  // namespace nl::cli

@@ -13,4 +13,7 @@ model::Submission read_submission(Doc job);
 /// named by its first value if no other row has it. Anything else is returned as it is.
 std::string full_input(Doc job, const std::string& typed);
 
+/// Returns true if full_input() finds one of the job's inputs.
+bool names_input(Doc job, const std::string& typed);
+
 }  // namespace nl::cli

@@ -321,6 +321,10 @@ std::string new_submission_id(const std::vector<std::string>& command, const std
     return name.empty() ? submission_id(command, suffix) : name + "-" + suffix;
 }
 
+std::int64_t default_item_disk_mb(const Submission& submission) {
+    return kItemScratchDiskMb + submission.upload_bytes / kItemMebibyte;
+}
+
 Result<std::string> submission_file(const Submission& submission) {
     const ItemLimits& limits = submission.limits;
     compose::HclBody file;
@@ -370,8 +374,7 @@ Result<std::string> submission_file(const Submission& submission) {
         reschedule.set_text("interval", short_duration(kItemRetryInterval));
     }
     if (limits.disk_mb || submission.upload_bytes >= kItemMebibyte) {
-        const std::int64_t size =
-            limits.disk_mb.value_or(kItemScratchDiskMb + submission.upload_bytes / kItemMebibyte);
+        const std::int64_t size = limits.disk_mb.value_or(default_item_disk_mb(submission));
         group.block("ephemeral_disk").set("size", std::to_string(size));
     }
     write_submission_task(submission, group.block("task", {"run"}));

@@ -63,6 +63,9 @@ std::string submission_id(const std::vector<std::string>& command, std::string_v
 /// Returns such an ID with a random suffix. Unless `name` is empty, it replaces the first part.
 std::string new_submission_id(const std::vector<std::string>& command, const std::string& name);
 
+/// Returns the disk space of an item without -disk, in MiB.
+std::int64_t default_item_disk_mb(const Submission& submission);
+
 Result<std::string> submission_file(const Submission& submission);
 /// Parses the submission's `file` into a job for the API.
 Result<Value> submission_job(

@@ -1,5 +1,6 @@
 #include "cli/submit/submit_usage.h"
 
+#include "base/letters.h"
 #include "base/strings.h"
 #include "expr/capture_adapter.h"
 
@@ -49,18 +50,30 @@ std::string submitted_command_problem(const Context& context) {
     return "";
 }
 
+std::string input_flags_problem(const Context& context) {
+    std::vector<std::string> given;
+    for (const char* flag : {"each", "each-line", "each-row", "each-value"}) {
+        if (context.flags().given(flag)) {
+            given.emplace_back(flag);
+        }
+    }
+    return given.size() > 1
+               ? fmt::format("Flag -{} cannot be combined with -{}", given[0], given[1])
+               : "";
+}
+
 std::string here_flags_problem(const Context& context) {
     if (!context.on("here")) {
+        // A resumed job has its own mode.
         const std::string flag =
-            first_given_flag(context, {"each-line", "each-row", "node", "stdout", "stderr"});
-        return flag.empty() ? "" : fmt::format("Flag -{} requires -here", flag);
+            context.flags().given("resume")
+                ? ""
+                : first_given_flag(context, {"each-line", "each-row", "node", "stdout", "stderr"});
+        return flag.empty() ? input_flags_problem(context)
+                            : fmt::format("Flag -{} requires -here", flag);
     }
-    if (context.flags().given("each") && context.flags().given("each-line")) {
-        return "Flag -each cannot be combined with -each-line";
-    }
-    if (const std::string other = first_given_flag(context, {"each", "each-line"});
-        !other.empty() && context.flags().given("each-row")) {
-        return fmt::format("Flag -{} cannot be combined with -each-row", other);
+    if (std::string problem = input_flags_problem(context); !problem.empty()) {
+        return problem;
     }
     const std::string flag =
         first_given_flag(context, {"upload", "collect", "to", "disk", "image", "driver", "print"});
@@ -93,6 +106,9 @@ std::string submit_usage_problem(const Context& context) {
     if (context.flags().given("to") && !context.on("wait") && mode != "attach") {
         return "Flag -to requires -wait, because results are downloaded when the command waits";
     }
+    if (context.on("reread") && mode != "resume") {
+        return "Flag -reread requires -resume";
+    }
     if (mode.empty()) {
         if (context.on("print") && context.on("wait")) {
             return "Flag -print submits nothing, so it cannot be combined with -wait";
@@ -107,7 +123,8 @@ std::string submit_usage_problem(const Context& context) {
             return "Flag -print cannot be combined with -dry-run";
         }
         if (const std::string flag = first_given_flag(context, {"max-parallel", "max-failures"});
-            !flag.empty() && first_given_flag(context, {"each", "each-line", "each-row"}).empty()) {
+            !flag.empty() &&
+            first_given_flag(context, {"each", "each-line", "each-row", "each-value"}).empty()) {
             return fmt::format("Flag -{} requires -each", flag);
         }
         if (context.flags().given("name") && !is_submission_name(context.text("name"))) {
@@ -119,27 +136,24 @@ std::string submit_usage_problem(const Context& context) {
         }
         return submitted_command_problem(context);
     }
+    const std::string source =
+        first_given_flag(context, {"each", "each-line", "each-row", "each-value", "upload"});
+    if (!source.empty() && !context.on("reread")) {
+        return fmt::format(
+            "Flag -{} cannot be combined with -{}{}",
+            mode,
+            source,
+            mode == "resume" ? ", unless you add -reread to change the job's inputs" : ""
+        );
+    }
     std::string other = first_given_flag(
-        context,
-        {"each",
-         "each-line",
-         "each-row",
-         "name",
-         "dry-run",
-         "node",
-         "upload",
-         "collect",
-         "image",
-         "driver",
-         "print",
-         "env",
-         "stdout",
-         "stderr"}
+        context, {"name", "node", "collect", "image", "driver", "print", "env", "stdout", "stderr"}
     );
     if (other.empty() && mode == "attach") {
         other = first_given_flag(
             context,
             {"resume",
+             "dry-run",
              "cpus",
              "memory",
              "time",
@@ -160,10 +174,40 @@ std::string submit_usage_problem(const Context& context) {
                : fmt::format("Flag -{} uses the job's own command, so it takes none", mode);
 }
 
+bool means_late_dry_run(const Context& context) {
+    const std::vector<std::string>& command = context.arguments();
+    const bool ends_with_flag =
+        command.size() > 1 && (command.back() == "-dry-run" || command.back() == "--dry-run");
+    if (!ends_with_flag || context.on("dry-run") || std::ranges::count(context.words(), "--") > 0) {
+        return false;
+    }
+    const Environment& env = context.env();
+    // Standard input may also be the list of inputs.
+    const bool can_ask = env.in_is_terminal && env.err_is_terminal &&
+                         context.text("each-line") != "-" && context.text("each-row") != "-";
+    if (!can_ask) {
+        context.ui().warn(fmt::format(
+            "The job runs, and {} is passed to {}. For a preview, put -dry-run before the command. "
+            "To omit this warning, put -- before the command.",
+            command.back(),
+            command.front()
+        ));
+        return false;
+    }
+    env.err(fmt::format(
+        "Only print the commands (y), or run the job and pass {} to {} (n)? [Y/n] ",
+        command.back(),
+        command.front()
+    ));
+    const std::string answer = lower_case(strings::trim(env.read_line().value_or("")));
+    return answer != "n" && answer != "no";
+}
+
 void warn_of_other_placeholders(const Context& context) {
     const std::string line = join(context.arguments(), " ");
     for (const char* placeholder : {"{.}", "{/}", "{/.}"}) {
-        if (context.flags().given("each") && line.contains(placeholder)) {
+        if (!first_given_flag(context, {"each", "each-value"}).empty() &&
+            line.contains(placeholder)) {
             context.ui().warn(fmt::format(
                 "Only {{}} is replaced with the input, so the command gets {} as it is.",
                 placeholder
@@ -181,7 +225,9 @@ void warn_of_parallel_syntax(const Context& context) {
         !mark.empty()) {
         context.ui().warn(fmt::format(
             "The command gets {} and the words after it as they are. To run it for each input, use "
-            "-each 'PATTERN' or -here -each-line FILE, with {{}} for the input.",
+            "-each 'PATTERN', -each-value a -each-value b, or -here -each-line FILE, with {{}} for "
+            "the "
+            "input.",
             mark
         ));
     }

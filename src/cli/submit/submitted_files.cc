@@ -129,8 +129,7 @@ Result<std::vector<std::string>> match_input_pattern(
 }
 
 /// As with GNU parallel, a line keeps its spaces, and a repeated line runs again.
-Result<std::vector<std::string>> read_input_lines(const Context& context) {
-    const std::string file = context.text("each-line");
+Result<std::vector<std::string>> read_input_lines(const Context& context, const std::string& file) {
     const std::string name = file == "-" ? "standard input" : file;
     NL_TRY_OR(std::string bytes, context.env().read_file(file), "-each-line");
     NL_TRY_OR(const std::string text, hcl::user_text(std::move(bytes), name), "-each-line");
@@ -158,8 +157,24 @@ Result<std::vector<std::string>> read_input_lines(const Context& context) {
     return out;
 }
 
-Result<void> read_input_rows(const Context& context, SubmittedFiles& files) {
-    const std::string file = context.text("each-row");
+Result<std::vector<std::string>> check_input_values(const std::vector<std::string>& values) {
+    for (const std::string& value : values) {
+        if (value.empty() || value.size() > kInputLineBytesMax || !strings::is_utf8(value)) {
+            return failure("-each-value takes UTF-8 text of 1 to {} bytes", kInputLineBytesMax);
+        }
+    }
+    if (values.size() > kSubmittedInputsMax) {
+        return failure(
+            "-each-value has {} inputs, but a job takes {}", values.size(), kSubmittedInputsMax
+        );
+    }
+    return values;
+}
+
+Result<void> read_input_rows(
+    const Context& context, const std::vector<std::string>& words, SubmittedFiles& files
+) {
+    const std::string file = files.source.file();
     NL_TRY(std::string bytes, context.env().read_file(file));
     NL_TRY(
         const InputTable table,
@@ -173,10 +188,10 @@ Result<void> read_input_rows(const Context& context, SubmittedFiles& files) {
             kSubmittedInputsMax
         );
     }
-    std::vector<std::string> words = context.arguments();
-    words.push_back(context.text("stdout"));
-    words.push_back(context.text("stderr"));
-    NL_TRY(std::vector<std::string> warnings, check_column_names(table, words));
+    std::vector<std::string> warnings;
+    if (!words.empty()) {
+        NL_TRY(warnings, check_column_names(table, words));
+    }
     warnings.insert(warnings.begin(), table.warnings.begin(), table.warnings.end());
     for (const std::string& warning : warnings) {
         context.ui().warn(warning);
@@ -244,7 +259,7 @@ Result<void> leave_out_earlier_results(const Context& context, SubmittedFiles& f
         });
     };
     if (const auto input = std::ranges::find_if(files.inputs, is_result);
-        input != files.inputs.end()) {
+        input != files.inputs.end() && files.source.flag == "each") {
         return failure(
             "-collect matches the input \"{}\", so every item would return it: write the results "
             "to a directory such as out, and collect only that",
@@ -291,8 +306,6 @@ Result<void> check_inputs_are_uploaded(const SubmittedFiles& files) {
     return {};
 }
 
-}  // namespace
-
 Result<std::vector<std::string>> match_inputs(
     const Context& context,
     const std::string& directory,
@@ -337,43 +350,85 @@ Result<std::vector<std::string>> match_inputs(
     return out;
 }
 
-Result<SubmittedFiles> select_submitted_files(const Context& context) {
-    namespace fs = std::filesystem;
+}  // namespace
+
+InputSource input_source_of_flags(const Context& context) {
+    for (const char* flag : {"each-row", "each-line"}) {
+        if (context.flags().given(flag)) {
+            return {flag, {context.text(flag)}};
+        }
+    }
+    for (const char* flag : {"each-value", "each"}) {
+        if (context.flags().given(flag)) {
+            return {flag, context.flags().list(flag)};
+        }
+    }
+    return {};
+}
+
+Result<FileSelection> file_selection_of_flags(const Context& context) {
     const bool uploads = context.flags().given("upload");
-    const std::string given = uploads ? context.text("upload") : ".";
+    FileSelection out{
+        .source = input_source_of_flags(context),
+        .mode = context.on("here") ? InputMode::Here
+                : uploads          ? InputMode::Uploaded
+                                   : InputMode::NamesOnly,
+        .directory = uploads ? context.text("upload") : ".",
+        .words = context.arguments()
+    };
+    out.words.push_back(context.text("stdout"));
+    out.words.push_back(context.text("stderr"));
+    NL_TRY(out.collect, read_collect_patterns(context));
+    return out;
+}
+
+Result<SubmittedFiles> read_inputs(const Context& context, const FileSelection& selection) {
+    namespace fs = std::filesystem;
+    const std::string& given = selection.directory;
+    const InputSource& source = selection.source;
     std::error_code error;
-    SubmittedFiles out{.directory = fs::canonical(given, error).string()};
+    SubmittedFiles out{
+        .source = source,
+        .directory = fs::canonical(given, error).string(),
+        .collect = selection.collect
+    };
     if (error) {
         return failure("cannot read the directory \"{}\": {}", given, error.message());
     }
     if (!fs::is_directory(out.directory, error)) {
         return failure("-upload takes a directory, but \"{}\" is a file: use -upload .", given);
     }
-    NL_TRY(out.collect, read_collect_patterns(context));
-    const InputMode mode = context.on("here") ? InputMode::Here
-                           : uploads          ? InputMode::Uploaded
-                                              : InputMode::NamesOnly;
-    if (context.flags().given("each-row")) {
-        NL_TRY_VOID_OR(read_input_rows(context, out), "-each-row");
-    } else if (context.flags().given("each-line")) {
-        NL_TRY(out.inputs, read_input_lines(context));
+    if (source.flag == "each-row") {
+        NL_TRY_VOID_OR(read_input_rows(context, selection.words, out), "-each-row");
+    } else if (source.flag == "each-line") {
+        NL_TRY(out.inputs, read_input_lines(context, source.file()));
+    } else if (source.flag == "each-value") {
+        NL_TRY(out.inputs, check_input_values(source.values));
     } else {
-        NL_TRY(
-            out.inputs, match_inputs(context, out.directory, context.flags().list("each"), mode)
+        NL_TRY(out.inputs, match_inputs(context, out.directory, source.values, selection.mode));
+    }
+    return out;
+}
+
+Result<SubmittedFiles> select_submitted_files(
+    const Context& context, const FileSelection& selection
+) {
+    NL_TRY(SubmittedFiles out, read_inputs(context, selection));
+    const bool has_files = selection.source.flag == "each";
+    if (selection.mode == InputMode::NamesOnly && has_files &&
+        !out.inputs.front().starts_with('/')) {
+        context.ui().warn(
+            "The command gets only the names of the inputs. To send the files too, add -upload ."
         );
     }
-    if (!uploads) {
-        if (!context.on("here") && !out.inputs.empty() && !out.inputs.front().starts_with('/')) {
-            context.ui().warn(
-                "The command gets only the names of the inputs. To send the files too, add "
-                "-upload ."
-            );
-        }
+    if (selection.mode != InputMode::Uploaded) {
         return out;
     }
     NL_TRY(out.upload, list_uploaded_directory(context, out.directory));
     NL_TRY_VOID(leave_out_earlier_results(context, out));
-    NL_TRY_VOID(check_inputs_are_uploaded(out));
+    if (has_files) {
+        NL_TRY_VOID(check_inputs_are_uploaded(out));
+    }
     return out;
 }
 

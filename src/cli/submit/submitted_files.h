@@ -15,7 +15,37 @@ inline constexpr const char* kEditedResultsDirectory = ".edited-results";
 
 enum class InputMode : unsigned char { Here, Uploaded, NamesOnly };
 
+/// Where the inputs of an array come from.
+struct InputSource {
+    /// "each", "each-line", "each-row" or "each-value", or "" for a single command.
+    std::string flag{};
+    /// The flag's patterns, its file or its values.
+    std::vector<std::string> values{};
+
+    /// Returns the path of the list or table, "-" for standard input, or "".
+    std::string file() const {
+        return flag == "each-line" || flag == "each-row" ? values.at(0) : "";
+    }
+};
+
+InputSource input_source_of_flags(const Context& context);
+
+struct FileSelection {
+    InputSource source{};
+    InputMode mode{};
+    /// The command's working directory on this machine.
+    std::string directory{};
+    std::vector<std::string> collect{};
+    /// The command and the names of the output files, whose placeholders are checked against a
+    /// table. It is empty if they were checked before.
+    std::vector<std::string> words{};
+};
+
+/// Reads -here, -upload, -collect and the flags of InputSource.
+Result<FileSelection> file_selection_of_flags(const Context& context);
+
 struct SubmittedFiles {
+    InputSource source{};
     /// The absolute path that corresponds to the command's working directory.
     std::string directory{};
     std::vector<std::string> inputs{};
@@ -26,17 +56,11 @@ struct SubmittedFiles {
     std::optional<std::vector<ProjectEntry>> upload{};
 };
 
-/// Reads -upload, -each, -each-line, -each-row and -collect. It warns about files that it leaves
-/// out.
-Result<SubmittedFiles> select_submitted_files(const Context& context);
-
-/// Returns the inputs that these patterns of -each give in `directory`, which is an absolute path.
-/// A pattern without a match is an error.
-Result<std::vector<std::string>> match_inputs(
-    const Context& context,
-    const std::string& directory,
-    const std::vector<std::string>& patterns,
-    InputMode mode
+/// Reads only the inputs, and leaves `upload` unset.
+Result<SubmittedFiles> read_inputs(const Context& context, const FileSelection& selection);
+/// Also lists the upload. It warns about files that it leaves out.
+Result<SubmittedFiles> select_submitted_files(
+    const Context& context, const FileSelection& selection
 );
 
 }  // namespace nl::cli

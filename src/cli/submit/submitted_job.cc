@@ -12,7 +12,7 @@
 #include "cli/requests/connection.h"
 #include "cli/requests/decode.h"
 #include "cli/requests/wait.h"
-#include "cli/submit/item_files.h"
+#include "cli/submit/item_errors.h"
 #include "cli/submit/item_watcher.h"
 #include "cli/submit/progress_bar.h"
 #include "cli/submit/result_collector.h"
@@ -26,7 +26,6 @@
 
 #include <algorithm>
 #include <csignal>
-#include <filesystem>
 #include <set>
 
 namespace nl::cli {
@@ -35,14 +34,11 @@ namespace {
 constexpr int kSubmitExitStopped = 3;
 /// As `timeout` reports it.
 constexpr int kSubmitExitTimedOut = 124;
-/// The node could not run the command.
-constexpr int kSubmitExitNotStarted = 125;
 constexpr int kSubmitExitBySignal = 128;
 constexpr std::int64_t kSubmitExitMax = 255;
 /// Each explained failure takes two requests.
 constexpr std::size_t kFailuresExplainedMax = 20;
 constexpr std::size_t kFailureTextWidth = 200;
-constexpr std::int64_t kFailureLogBytes = 2000;
 
 /// Writes the commands that the user may want to run next.
 class NextCommands {
@@ -88,13 +84,6 @@ private:
     std::string general_;
     std::string to_;
 };
-
-/// A name such as /dev/stdout means another file in this process than in an item.
-bool is_own_output(const std::string& path) {
-    std::error_code ignored;
-    return std::filesystem::equivalent(path, "/dev/stdout", ignored) ||
-           std::filesystem::equivalent(path, "/dev/stderr", ignored);
-}
 
 class SubmittedJobFollower {
 public:
@@ -270,6 +259,9 @@ private:
                 plural(unstarted, "item")
             ));
         }
+        if (submission_.is_submitted && submission_.is_array) {
+            note("For a table of all inputs: " + next_.on_job("items"));
+        }
         note("To run only the others again:\n  " + next_.resume(raised_limits(items.items)));
         const Value upgrade = api_.get_for_display({"operator", "upgrade"});
         if (succeeded > 0 && !Doc(upgrade)["FinalizeTime"].text().empty() &&
@@ -354,7 +346,7 @@ private:
             const bool is_explained = rows.size() <= kFailuresExplainedMax;
             std::string reason = reason_of(item, is_explained);
             if (const std::string last =
-                    is_explained && outcome == "failed" ? last_error_line(item) : "";
+                    is_explained && outcome == "failed" ? quoted_error(item) : "";
                 !last.empty()) {
                 reason += ": " + last;
             }
@@ -495,29 +487,9 @@ private:
         return failure ? failure->text : Doc(alloc)["ClientDescription"].text_or("failed");
     }
 
-    std::string last_error_line(const model::JobItem& item) {
-        std::string tail;
-        if (!submission_.stderr_file.empty()) {
-            const std::string input =
-                Doc(group_.each).at(static_cast<std::size_t>(item.index)).text();
-            const std::string path =
-                item_file_path(submission_, submission_.stderr_file, item, input);
-            if (!is_own_output(path)) {
-                static_cast<void>(copy_item_file(
-                    submission_,
-                    path,
-                    kFailureLogBytes,
-                    [&](std::string_view bytes) { tail += bytes; }
-                ));
-            }
-        }
-        // The log has the file's name, or says why the item could not open it.
-        const bool has_not_started = item.exit_code == kSubmitExitNotStarted;
-        if (strings::trim(tail).empty() || has_not_started) {
-            const TaskLog log{item.alloc_id.str(), group_of(item).tasks.front().name, "stderr"};
-            tail = log_tail_for_display(api_, log, kFailureLogBytes);
-        }
-        return std::string(strings::trim(last_lines(tail, 1)));
+    std::string quoted_error(const model::JobItem& item) {
+        const model::TaskGroup& group = group_of(item);
+        return last_error_line(submission_, group, item, error_log_tail(api_, group, item));
     }
 
     /// An item's record has only its reservation.

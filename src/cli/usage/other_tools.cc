@@ -309,12 +309,14 @@ constexpr auto kOtherToolWords = std::to_array<OtherToolWord>({
      "give the job's name as the first argument"},
     {"ps|exec|restart|rollback|down",
      "f|env-file|profile",
-     "leave it out. Only `deploy` reads the Compose files, and it remembers these flags."},
+     "name the stack that you mean, with -environment NAME or with its job's name as the first "
+     "argument. Only `deploy` reads the Compose files."},
 
     // Flags of GNU parallel, pueue, Slurm and `docker run`.
     {"job submit",
      ":::|::::",
-     "use -here -each 'PATTERN' or -here -each-line FILE, before the command"},
+     "use -each 'PATTERN', -each-value a -each-value b, or -here -each-line FILE, before the "
+     "command"},
     {"job submit", "j|jobs|P|max-procs|parallel", "use -max-parallel N"},
     {"job submit",
      "a|arg-file|array",
@@ -327,7 +329,7 @@ constexpr auto kOtherToolWords = std::to_array<OtherToolWord>({
     {"job submit", "bar|eta|progress|fg|W|follow|f", "use -wait, which shows the progress"},
     {"job submit",
      "joblog|jl",
-     "leave it out. Every item's result is recorded, and `job status ID` shows it."},
+     "leave it out. Every item's result is recorded, and `job items ID` shows it."},
     {"job submit", "resume-failed|retry-failed|requeue", "use nomad-lite submit -resume ID"},
     {"job submit", "retry", "use -retries N"},
     {"job submit", "timeout|t|time-limit", "use -time DURATION, such as -time 30m"},

@@ -1,5 +1,6 @@
 #include "drivers/programs/item_streams.h"
 
+#include "drivers/programs/error_file_note.h"
 #include "drivers/programs/launcher_settings.h"
 
 #include <fcntl.h>
@@ -45,11 +46,18 @@ bool is_same_file(int a, int b) {
 }
 
 /// Tells the readers of the task's log where to look.
-void name_file(const char* stream, const char* path) {
+void name_file(const char* note, const char* path, const std::string& remark) {
     if (*path != '\0' && std::strcmp(path, "/dev/null") != 0) {
         const std::string directory = *path == '/' ? "" : std::string(setting(kDirectory)) + "/";
-        dprintf(STDERR_FILENO, "Standard %s is in %s%s\n", stream, directory.c_str(), path);
+        dprintf(STDERR_FILENO, "%s%s%s%s\n", note, directory.c_str(), path, remark.c_str());
     }
+}
+
+std::string earlier_errors_remark(int error) {
+    struct stat file{};
+    const bool has_earlier = fstat(error, &file) == 0 && S_ISREG(file.st_mode) && file.st_size > 0;
+    return has_earlier ? kEarlierErrorsBegin + std::to_string(file.st_size) + kEarlierErrorsEnd
+                       : "";
 }
 
 void replace_stream(int stream, int fd) {
@@ -125,8 +133,8 @@ void redirect_to_files() {
         const int appends = has_setting(kSharesStdout) ? O_APPEND : 0;
         out = open_output(setting(kStdout), appends | (has_setting(kKeepsStdout) ? 0 : O_TRUNC));
     }
-    name_file("output", setting(kStdout));
-    name_file("error", setting(kStderr));
+    name_file("Standard output is in ", setting(kStdout), "");
+    name_file(kErrorFileNote, setting(kStderr), earlier_errors_remark(error));
     replace_stream(STDIN_FILENO, in);
     replace_stream(STDOUT_FILENO, is_same_file(out, error) ? error : out);
     replace_stream(STDERR_FILENO, error);

@@ -131,7 +131,7 @@ def test_inputs_that_are_fixed_too_early_are_mentioned(lab):
     assert f"job wait {first}" in job(lab, f"submit -dry-run -after {first} -upload . true").stderr
     lab.sh("one", "touch go d.csv")
     job(lab, f"wait {second.stdout.strip()}", code=1)
-    assert "1 more file, such as d.csv" in job(lab, f"submit -wait -resume {second.stdout.strip()}", code=1).stderr
+    assert "1 input is new or changed" in job(lab, f"submit -wait -resume {second.stdout.strip()}", code=1).stderr
     assert "job wait" not in job(lab, f"submit -dry-run -here -after {first} -each '*.csv' true").stderr
 
 

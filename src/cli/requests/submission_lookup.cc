@@ -1,0 +1,146 @@
+#include "cli/requests/submission_lookup.h"
+
+#include "cli/output/tables.h"
+#include "cli/requests/local_agent.h"
+#include "cli/submit/read_submission.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <functional>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::size_t kSubmissionSuffixLength = 8;
+/// Each takes a request. Only in a namespace that several users share is it more than one.
+constexpr std::size_t kOthersSubmissionsSkippedMax = 200;
+
+std::int64_t create_index_of(const Value& job) {
+    return Doc(job)["CreateIndex"].integer();
+}
+
+Result<Value::List> list_in_namespace(Api& api, const std::string& ns, const std::string& prefix) {
+    Query query{{"prefix", prefix}, {"meta", "true"}};
+    if (!ns.empty()) {
+        query.emplace_back("namespace", ns);
+    }
+    NL_TRY(const Value jobs, api.find_if_allowed({"jobs"}, std::move(query)));
+    return Doc(jobs).list();
+}
+
+Result<Value> find_by_id_or_name(
+    const Context& context, Api& api, const std::string& ns, const std::string& typed
+) {
+    NL_TRY(Value::List jobs, list_in_namespace(api, ns, typed));
+    const auto has_id = [&](Doc job) { return job["ID"].text() == typed; };
+    const bool is_id = std::ranges::any_of(jobs, has_id);
+    std::erase_if(jobs, [&](Doc job) {
+        return is_id ? !has_id(job)
+                     : !is_id_of_submission(job["ID"].text(), typed) ||
+                           !read_submission(job).is_submitted;
+    });
+    if (jobs.size() > 1) {
+        std::ranges::sort(jobs, std::greater(), create_index_of);
+        return failure(
+            "Several jobs are named \"{}\", so give the ID of one:\n\n{}",
+            typed,
+            job_table(context, jobs, is_id || api.settings().namespace_ == "*")
+        );
+    }
+    return jobs.empty() ? Value() : jobs.front();
+}
+
+Result<bool> was_submitted_by_user(
+    Api& api, Doc stub, const std::string& own_namespace, Doc token
+) {
+    const std::string ns = stub["Namespace"].text();
+    if (ns == own_namespace) {
+        return true;
+    }
+    NL_TRY(const Value job, api.find_if_allowed({"job", stub["ID"].text()}, {{"namespace", ns}}));
+    const model::Submission submission = read_submission(job);
+    if (submission.runs_as_submitter) {
+        return submission.uid == std::to_string(::geteuid());
+    }
+    // Without access control, jobs have no token, and all users are one.
+    const std::string accessor = Doc(job)["NomadTokenID"].text();
+    return !job.is_null() && (accessor.empty() || accessor == token["AccessorID"].text());
+}
+
+Result<Value> find_last_submission(
+    const Context& context, Api& api, const std::vector<std::string>& namespaces
+) {
+    Value::List jobs;
+    for (const std::string& ns : namespaces) {
+        NL_TRY(Value::List listed, list_in_namespace(api, ns, ""));
+        std::ranges::copy_if(listed, std::back_inserter(jobs), [](Doc job) {
+            return read_submission(job).is_submitted;
+        });
+    }
+    std::ranges::sort(jobs, std::greater(), create_index_of);
+    jobs.resize(std::min(jobs.size(), kOthersSubmissionsSkippedMax));
+    Value token;
+    if (!jobs.empty() && !api.settings().token.empty()) {
+        NL_TRY(token, api.find_if_allowed({"acl", "token", "self"}));
+    }
+    const std::string own = own_member_namespace(context.env(), api.settings());
+    for (const Value& job : jobs) {
+        NL_TRY(const bool is_own, was_submitted_by_user(api, job, own, token));
+        if (is_own) {
+            return job;
+        }
+    }
+    return Value();
+}
+
+Result<Value> find_in_namespaces(
+    const Context& context,
+    Api& api,
+    const std::vector<std::string>& namespaces,
+    const std::string& typed
+) {
+    // "last" may also be a job's name, or the start of its ID. "@last" cannot.
+    for (const std::string& ns : typed == "@last" ? std::vector<std::string>() : namespaces) {
+        NL_TRY(Value job, find_by_id_or_name(context, api, ns, typed));
+        if (!job.is_null()) {
+            return job;
+        }
+    }
+    return typed == "last" || typed == "@last" ? find_last_submission(context, api, namespaces)
+                                               : Value();
+}
+
+}  // namespace
+
+bool is_id_of_submission(std::string_view id, std::string_view name) {
+    if (id.size() <= kSubmissionSuffixLength + 1) {
+        return false;
+    }
+    const std::size_t hyphen = id.size() - kSubmissionSuffixLength - 1;
+    return id[hyphen] == '-' && (name.empty() || id.substr(0, hyphen) == name) &&
+           id.find_first_not_of("0123456789abcdef", hyphen + 1) == std::string_view::npos;
+}
+
+Result<Value> find_submission(const Context& context, Api& api, const std::string& typed) {
+    if (typed.empty()) {
+        return Value();
+    }
+    std::vector<std::string> namespaces{api.settings().namespace_};
+    if (const std::string own = own_member_namespace(context.env(), api.settings());
+        namespaces.front().empty() && !own.empty()) {
+        namespaces.push_back(own);
+    }
+    NL_TRY(Value job, find_in_namespaces(context, api, namespaces, typed));
+    if (const std::string ns = Doc(job)["Namespace"].text(); !ns.empty()) {
+        api.use_namespace(ns);
+    }
+    return job;
+}
+
+Result<std::string> predecessor_named(const Context& context, Api& api, const std::string& typed) {
+    NL_TRY(const Value job, find_in_namespaces(context, api, {api.settings().namespace_}, typed));
+    return Doc(job)["ID"].text_or(typed);
+}
+
+}  // namespace nl::cli

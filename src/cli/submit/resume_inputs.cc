@@ -1,0 +1,261 @@
+#include "cli/submit/resume_inputs.h"
+
+#include "base/shell_quote.h"
+#include "cli/deploy/deploy_output.h"
+#include "cli/output/one_line.h"
+#include "cli/output/tables.h"
+#include "cli/requests/decode.h"
+#include "cli/runs/submission_view.h"
+#include "cli/submit/output_files.h"
+#include "cli/submit/recorded_source.h"
+#include "model/answers/item_responses.h"
+#include "model/runs/item_indexes.h"
+#include "model/runs/item_row.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <set>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::size_t kResumedInputWidth = 200;
+
+std::vector<std::string> own_inputs(const SubmittedJob& submitted) {
+    return texts(Doc(submitted.group().each).list());
+}
+
+/// An administrator must not be made to read a path that another user has chosen.
+bool is_own_submission(const model::Submission& submission) {
+    return !submission.runs_as_submitter || submission.uid == std::to_string(::geteuid());
+}
+
+/// The job's command refers to its columns by their numbers, so those cannot change.
+Result<InputChanges> changes_of_files(const SubmittedJob& submitted, const SubmittedFiles& files) {
+    const std::vector<std::string> columns = model::submission_of(submitted.spec).columns;
+    std::vector<std::string> inputs = files.inputs;
+    if (!columns.empty()) {
+        NL_TRY(inputs, with_columns(inputs, files.columns, columns));
+    }
+    return compare_inputs(
+        own_inputs(submitted),
+        inputs,
+        model::stores_results_by_index(submitted.spec, submitted.group())
+    );
+}
+
+std::string count_of_changes(const InputChanges& changes) {
+    return fmt::format(
+        "{} new or changed, and {} removed or replaced",
+        plural(static_cast<std::int64_t>(changes.added()), "input") +
+            (changes.added() == 1 ? " is" : " are"),
+        fmt::format("{} {}", changes.removed.size(), changes.removed.size() == 1 ? "is" : "are")
+    );
+}
+
+Result<FileSelection> selection_to_reread(const Context& context, const SubmittedJob& submitted) {
+    const model::Submission submission = model::submission_of(submitted.spec);
+    if (!submission.is_submitted || !submission.is_array) {
+        return failure("it is not an array of `job submit`");
+    }
+    if (!is_own_submission(submission)) {
+        return failure("only its owner can do that");
+    }
+    FileSelection out = recorded_selection(submitted);
+    if (InputSource given = input_source_of_flags(context); !given.flag.empty()) {
+        out.source = std::move(given);
+    }
+    const bool has_rows = !submission.columns.empty();
+    if (out.source.flag.empty()) {
+        return failure(
+            "it has no record of a file or pattern to read: add {}",
+            has_rows ? "-each-row FILE" : "-each PATTERN, -each-line FILE or -each-value VALUE"
+        );
+    }
+    if (has_rows != (out.source.flag == "each-row")) {
+        return failure(
+            "its command {} the columns of a table, so it cannot take -{}: submit a new job",
+            has_rows ? "needs" : "does not know",
+            out.source.flag
+        );
+    }
+    if (context.flags().given("upload")) {
+        if (out.mode != InputMode::Uploaded) {
+            return failure("it has no upload that -upload could replace: submit a new job");
+        }
+        out.directory = context.text("upload");
+    }
+    if (out.directory.empty() && out.mode == InputMode::Uploaded) {
+        return failure("it has no record of the directory that was uploaded: add -upload DIR");
+    }
+    out.directory = out.directory.empty() ? "." : out.directory;
+    return out;
+}
+
+Result<model::ItemPlan> read_item_plan(
+    Api& api, const std::string& id, const std::vector<std::string>& inputs
+) {
+    const Result<Value> plan = api.read_with_body(
+        {"job", id, "items", "reusable"},
+        Value::Map{{"Inputs", Value::List(inputs.begin(), inputs.end())}}
+    );
+    NL_TRY_OR(
+        model::ItemPlan out,
+        decode_response<model::ItemPlan>(plan),
+        "Error comparing the inputs, which needs this release on the servers"
+    );
+    return out;
+}
+
+std::string reason_to_run(const model::JobItem& item) {
+    if (item.outcome == "succeeded") {
+        return "its earlier result cannot be kept";
+    }
+    if (item.outcome == "waiting" || (item.outcome == "stopped" && item.attempts == 0)) {
+        return "it has not succeeded yet";
+    }
+    const bool has_code = item.outcome == "failed" && item.exit_code.value_or(0) > 0;
+    return has_code ? fmt::format("it failed with exit code {}", item.exit_code.value_or(0))
+                    : "its last attempt ended as " + item.outcome;
+}
+
+}  // namespace
+
+Result<RereadInputs> reread_inputs(const Context& context, const SubmittedJob& submitted) {
+    NL_TRY(const FileSelection selection, selection_to_reread(context, submitted));
+    NL_TRY(SubmittedFiles files, select_submitted_files(context, selection));
+    NL_TRY(InputChanges changes, changes_of_files(submitted, files));
+    const model::Submission submission = model::submission_of(submitted.spec);
+    for (const std::string& name : files.columns) {
+        if (std::ranges::count(submission.columns, name) == 0) {
+            context.ui().warn(fmt::format(
+                "The column \"{}\" is new, so the job's command does not get it.",
+                one_line(name, kResumedInputWidth)
+            ));
+        }
+    }
+    files.inputs = changes.inputs;
+    files.columns = submission.columns;
+    if (!changes.is_empty()) {
+        NL_TRY_VOID(check_output_files(submission, submitted_command(submitted.job), files));
+    }
+    return RereadInputs{std::move(files), std::move(changes)};
+}
+
+void mention_changed_source(const Context& context, const SubmittedJob& submitted) {
+    FileSelection selection = recorded_selection(submitted);
+    if (selection.source.flag.empty() || !is_own_submission(model::submission_of(submitted.spec))) {
+        return;
+    }
+    const bool knows_directory = !selection.directory.empty();
+    selection.directory = knows_directory ? selection.directory : submitted.directory;
+    // The submission has shown the warnings about these files already.
+    Environment silent = context.env();
+    silent.err = [](std::string_view) {};
+    const Result<Context> reader = context.routed("job submit", context.words(), &silent);
+    const std::string file = selection.source.file();
+    std::error_code error;
+    if (!reader || !std::filesystem::is_directory(selection.directory, error) ||
+        (!file.empty() && !std::filesystem::is_regular_file(file, error))) {
+        return;
+    }
+    const Result<SubmittedFiles> files = read_inputs(*reader, selection);
+    const Result<InputChanges> changes =
+        files ? changes_of_files(submitted, *files) : std::unexpected(files.error());
+    // Only a known input shows that an unrecorded directory is the right one.
+    if (changes ? changes->is_empty() ||
+                      (!knows_directory && changes->added() == changes->inputs.size())
+                : !knows_directory) {
+        return;
+    }
+    context.ui().warn(fmt::format(
+        "{} changed: {}. The job keeps its earlier inputs. To run the current ones, add -reread.",
+        file.empty() ? "The matches of -each have" : one_line(file, kResumedInputWidth) + " has",
+        changes ? count_of_changes(*changes) : changes.error().message
+    ));
+}
+
+Result<void> announce_input_changes(
+    const Context& context, Api& api, const SubmittedJob& submitted, const InputChanges& changes
+) {
+    const std::string& id = submitted.spec.id;
+    // Older servers would keep a result that a corrected row has since overwritten.
+    NL_TRY_VOID(read_item_plan(api, id, {}));
+    if (changes.is_empty()) {
+        print_progress(context, "The inputs have not changed.");
+        return {};
+    }
+    print_progress(context, count_of_changes(changes) + ".");
+    NL_TRY_OR(
+        const model::JobItems items,
+        decode_response<model::JobItems>(api.get({"job", id, "items"})),
+        "Error reading the items"
+    );
+    for (const model::JobItem& item : items.items) {
+        if (item.outcome == "running" &&
+            std::ranges::binary_search(changes.removed, static_cast<std::size_t>(item.index))) {
+            context.ui().warn(fmt::format(
+                "{} is no longer an input, but its item is running. To stop it: {} alloc stop "
+                "-namespace {} {}",
+                one_line(item.input, kResumedInputWidth),
+                context.program(),
+                shell_word(submitted.spec.namespace_),
+                item.alloc_id.str()
+            ));
+        }
+    }
+    return {};
+}
+
+Result<int> print_resume_plan(
+    const Context& context, Api& api, const SubmittedJob& submitted, const InputChanges* changes
+) {
+    const std::vector<std::string> old = own_inputs(submitted);
+    if (old.empty()) {
+        return failure("With -resume, -dry-run lists the inputs of an array, but this job has none"
+        );
+    }
+    const InputChanges planned = changes != nullptr ? *changes : compare_inputs(old, old, true);
+    const std::string& id = submitted.spec.id;
+    NL_TRY(const model::ItemPlan plan, read_item_plan(api, id, planned.inputs));
+    NL_TRY_OR(
+        const model::JobItems items,
+        decode_response<model::JobItems>(api.get({"job", id, "items"})),
+        "Error reading the items"
+    );
+    // A row counts as changed if a row with the same first value is gone.
+    const std::size_t columns = model::submission_of(submitted.spec).columns.size();
+    const auto key = [&](const std::string& input) {
+        return columns > 1 ? model::split_row(input, columns).front() : input;
+    };
+    std::multiset<std::string> gone;
+    for (const std::size_t index : planned.removed) {
+        gone.insert(key(old.at(index)));
+    }
+    std::vector<Row> rows{{"Action", "Input", "Reason"}};
+    const auto add = [&](const char* action, const std::string& input, std::string reason) {
+        rows.push_back({action, one_line(input, kResumedInputWidth), std::move(reason)});
+    };
+    for (std::size_t index = 0; index < planned.inputs.size(); ++index) {
+        const std::string& input = planned.inputs[index];
+        const std::size_t origin = planned.origins[index].value_or(SIZE_MAX);
+        if (std::ranges::binary_search(plan.reused, static_cast<std::int64_t>(index))) {
+            add("keep", input, "it has succeeded");
+        } else if (origin >= items.items.size()) {
+            add("run", input, gone.contains(key(input)) ? "it has changed" : "it is new");
+        } else if (items.items[origin].outcome == "running") {
+            add("wait", input, "it is running");
+        } else {
+            add("run", input, reason_to_run(items.items[origin]));
+        }
+    }
+    for (const std::size_t index : planned.removed) {
+        add("drop", old.at(index), "it is no longer listed");
+    }
+    context.ui().line(table(rows));
+    return 0;
+}
+
+}  // namespace nl::cli
