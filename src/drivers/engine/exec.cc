@@ -128,9 +128,16 @@ private:
         input_.move_on([this](const char* data, std::size_t size) {
             return ::send(fd_, data, size, MSG_NOSIGNAL);
         });
-        if (input_.take_end()) {
-            ::shutdown(fd_, SHUT_WR);
+        if (!input_.take_end()) {
+            return;
         }
+        if (!tty_) {
+            ::shutdown(fd_, SHUT_WR);
+            return;
+        }
+        // The engine would take a closed input for a detached terminal, and drop the output. A
+        // terminal's input ends with Ctrl-D, of which the first may only end an unfinished line.
+        input_.add("\x04\x04");
     }
 
     void deliver() {
