@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "compose/created_volumes.h"
+#include "compose/environment.h"
 #include "compose/import.h"
 #include "compose/notes.h"
 #include "compose/reading/project.h"
@@ -83,6 +84,15 @@ struct Draft {
     }
     std::string path(const Node& node, std::string_view written) const {
         return path_of(project, world, node.place, written);
+    }
+    /// Does the same for a file with secrets, of which an environment has its own.
+    std::string secrets_path(const Node& node, std::string_view written) const {
+        const std::string shared = path(node, written);
+        return is_shared_setting(project, world, node) ? own_secrets_file(world, shared) : shared;
+    }
+    /// Returns true if an environment must not use the port, path or volume `value` of the setting.
+    bool belongs_to_production(const Node& node, std::string_view value) const {
+        return is_shared_setting(project, world, node) && !is_from_variable(project, node, value);
     }
 };
 

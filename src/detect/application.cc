@@ -154,7 +154,9 @@ Result<std::string> render_dockerfile(
     text = fill_placeholders(fill_placeholders(text, plan.values), values);
     // These are the options that the job file does not repeat.
     DeployOptions recorded{
-        .name = options.name, .command = options.command, .build_secrets = options.build_secrets
+        .name = project_name_of(options),
+        .command = options.command,
+        .build_secrets = options.build_secrets
     };
     for (const std::string& argument : options.build_arguments) {
         recorded.build_arguments.push_back(argument.substr(0, argument.find('=')));
@@ -243,7 +245,7 @@ private:
             const auto record = read_generation_record(tree_.text(file));
             // Another job of the directory may have generated the file, with its own command.
             if (file == "Dockerfile" && record && !record->is_edited &&
-                record->options.name == options_.name) {
+                record->options.name == project_name_of(options_)) {
                 NL_TRY(const auto plan, detect_source(command));
                 if (plan) {
                     return use_source(*plan);
@@ -625,10 +627,21 @@ std::string compose_file_in(const SourceTree& tree) {
     );
 }
 
-Result<StringMap> public_build_variables(const SourceTree& tree) {
+std::string project_name_of(const DeployOptions& options) {
+    return options.environment.empty() ? options.name
+                                       : options.name.substr(0, options.name.rfind("--"));
+}
+
+Result<StringMap> public_build_variables(const SourceTree& tree, const std::string& environment) {
     StringMap out;
     // Later files override earlier ones, as in Vite.
-    for (const char* file : {".env", ".env.local", ".env.production", ".env.production.local"}) {
+    std::vector<std::string> files{
+        ".env", ".env.local", ".env.production", ".env.production.local"
+    };
+    if (!environment.empty()) {
+        files = {".env." + environment};
+    }
+    for (const std::string& file : files) {
         const auto entries = compose::read_env_file(
             tree.text(file),
             file,

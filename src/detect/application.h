@@ -83,7 +83,14 @@ struct DeployOptions {
     std::string directory_checksum{};
     /// A short hash of each generated setting, which tells edits from changes of the project.
     std::string setting_hashes{};
+    /// The same for merging, which needs every setting with its place (release/job_file_merge.h).
+    std::string merge_hashes{};
+    /// The environment whose job `name` is; empty for production.
+    std::string environment{};
 };
+
+/// Returns the name without the environment. All environments share a generated Dockerfile.
+std::string project_name_of(const DeployOptions& options);
 
 struct Application {
     enum class Kind : unsigned char { Container, Compose, Site, Program };
@@ -141,7 +148,10 @@ std::string compose_file_in(const SourceTree& tree);
 
 /// Returns the values in .env files that front-end tools compile into pages, such as VITE_API_URL.
 /// Errors: InvalidArgument if there are too many.
-Result<StringMap> public_build_variables(const SourceTree& tree);
+/// An environment other than production has only those of its own file.
+Result<StringMap> public_build_variables(
+    const SourceTree& tree, const std::string& environment = ""
+);
 /// Returns true for a NAME=VALUE that does not look secret.
 bool is_public_assignment(std::string_view argument);
 

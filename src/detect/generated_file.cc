@@ -26,6 +26,8 @@ constexpr OptionField<std::string> kTextOptions[] = {
     {"checkout", &DeployOptions::directory_checksum},
     {"mounts-from", &DeployOptions::mounted_checkout},
     {"settings", &DeployOptions::setting_hashes},
+    {"merge", &DeployOptions::merge_hashes},
+    {"environment", &DeployOptions::environment},
 };
 constexpr OptionField<std::vector<std::string>> kListOptions[] = {
     {"host", &DeployOptions::hosts},

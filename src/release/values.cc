@@ -1,48 +1,17 @@
 #include "release/values.h"
 
-#include "base/bytes.h"
-#include "base/strings.h"
 #include "compose/env_secrets.h"
-#include "crypto/hash.h"
 #include "expr/capture_adapter.h"
+#include "release/import_record.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace nl::release {
 namespace {
-
-constexpr std::size_t kValueHashBytes = 8;
-/// The record's entry "ITEM<NAME" has the hash of the value of NAME from which ITEM was built.
-/// Earlier releases take it for an item that no longer exists, and keep it.
-constexpr char kBuiltFrom = '<';
-
-std::string hash_of_value(const std::string& value) {
-    return hex_encode(crypto::sha256(value).substr(0, kValueHashBytes));
-}
-
-/// Returns the hash of each item's last imported value, which is empty if it is not known.
-StringMap read_import_record(const StringMap& items) {
-    StringMap out;
-    if (const auto record = items.find(compose::kImportedItems); record != items.end()) {
-        for (const std::string_view entry : strings::split(record->second, " ")) {
-            if (const std::size_t sign = entry.rfind('='); sign != std::string_view::npos) {
-                out[std::string(entry.substr(0, sign))] = entry.substr(sign + 1);
-            }
-        }
-    }
-    return out;
-}
-
-std::string write_import_record(const StringMap& record) {
-    std::string text;
-    for (const auto& [name, hash] : record) {
-        text += fmt::format(" {}={}", name, hash);
-    }
-    return text;
-}
 
 /// Returns the names that a service has no value for, and that a stored item could fill.
 std::set<std::string> unfilled_names(const OverrideFacts& facts, const StringMap& stored) {
@@ -112,6 +81,15 @@ Result<ValuePlan> plan_values(
             if (name != item && local.items.contains(item)) {
                 record[item + kBuiltFrom + name] = hash_of_value(value);
             }
+        }
+    }
+    for (const auto& [name, value] : stored) {
+        const bool is_users =
+            !record.contains(name) ||
+            (local.items.contains(name) && local.items.at(name) != out.after.at(name));
+        if (is_new_job && is_users && name != compose::kImportedItems &&
+            std::ranges::count(out.kept, name) == 0) {
+            out.inherited.push_back(name);
         }
     }
     if (!conflicts.empty()) {

@@ -33,6 +33,8 @@ struct ValuePlan {
     std::set<std::string> replaced{};
     /// The items that keep a stored value of unknown origin.
     std::vector<std::string> kept{};
+    /// For a new job: the other items that it gets from `var set`, perhaps of a purged job.
+    std::vector<std::string> inherited{};
 };
 
 /// `is_new_job` is true if no version of the job is registered. Errors: Conflict if `var set` and

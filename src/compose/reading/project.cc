@@ -1,6 +1,7 @@
 #include "compose/reading/project.h"
 
 #include "base/letters.h"
+#include "compose/environment.h"
 #include "compose/reading/merge.h"
 #include "compose/reading/yaml_adapter.h"
 
@@ -220,10 +221,11 @@ private:
             for (const Node& one : one_or_many(*named)) {
                 // /dev/null is the conventional way to specify no env file.
                 if (one.text != "/dev/null") {
-                    paths.push_back(joined_path(world_, here, one.text));
+                    paths.push_back(own_secrets_file(world_, joined_path(world_, here, one.text)));
                 }
             }
-        } else if (std::string usual = joined_path(world_, directory, ".env");
+        } else if (std::string usual =
+                       own_secrets_file(world_, joined_path(world_, directory, ".env"));
                    world_.inspect(usual) == PathKind::File) {
             paths.push_back(std::move(usual));
         }

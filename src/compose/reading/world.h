@@ -30,6 +30,8 @@ struct World {
     std::string home_directory;
     /// Receives each env file that is read. May be empty.
     std::function<void(const std::string& path, const std::string& text)> on_env_file{};
+    /// The environment that is deployed; empty for production. See compose/environment.h.
+    std::string environment{};
 };
 
 /// Reads a text file and decodes it to UTF-8. Errors include the file's name.

@@ -116,6 +116,31 @@ bool has_docker_mount_options(const Node& services, const std::string& source) {
     return false;
 }
 
+/// Whether any service may write to the volume or the path, as the compose file spells it.
+bool is_written_volume(const Node& services, const std::string& source) {
+    return std::ranges::any_of(services.items, [&](const Node& service) {
+        const Node* volumes = service.find("volumes");
+        return volumes != nullptr && std::ranges::any_of(volumes->items, [&](const Node& one) {
+                   const Mount mount =
+                       one.kind == Node::Kind::Map ? mount_of(one) : mount_of_text(one);
+                   return mount.source == source && !mount.read_only;
+               });
+    });
+}
+
+/// Returns "path-srv-media" for "/srv/media".
+std::string label_for_path(const std::string& path) {
+    std::string out = "path-";
+    for (const char c : path) {
+        if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')) {
+            out += c;
+        } else if (out.back() != '-') {
+            out += '-';
+        }
+    }
+    return std::string(strings::trim_right(out, "-"));
+}
+
 std::vector<BindUse> project_bind_uses(const Draft& draft) {
     std::vector<BindUse> out;
     for (const Node& service : draft.project.root.find("services")->items) {
@@ -294,6 +319,24 @@ private:
         }
     }
 
+    /// Mounts an empty volume in place of production's `data`.
+    void add_environment_volume(
+        const Mount& mount, const std::string& label, const std::string& data
+    ) {
+        const std::string name = draft_.project.name + "_" + label;
+        draft_.note(
+            *mount.node,
+            "{}: {} is left to production, so this environment gets the volume {}; to choose "
+            "another, set it in compose.{}.yaml",
+            service_.name,
+            data,
+            name,
+            draft_.world.environment
+        );
+        draft_.volumes[label] = {name};
+        add_volume_mount(task_, label, mount.target, mount.read_only);
+    }
+
     void add_volume(const Mount& mount) {
         const Node* all = draft_.project.root.find("volumes");
         const Node* known = all == nullptr ? nullptr : all->find(mount.source);
@@ -313,7 +356,12 @@ private:
             known != nullptr &&
             (known->find("driver_opts") != nullptr ||
              (!known->text_at("driver").empty() && known->text_at("driver") != "local"));
-        if (has_driver) {
+        const std::string own_name = fmt::format("{}_{}", draft_.project.name, mount.source);
+        // Several services must agree, so only a volume that none of them writes is shared.
+        if ((has_driver || name != own_name) && draft_.belongs_to_production(*known, name) &&
+            is_written_volume(*draft_.project.root.find("services"), mount.source)) {
+            add_environment_volume(mount, mount.source, "the volume " + name);
+        } else if (has_driver) {
             add_docker_volume(mount, name, known, true);
         } else if (!draft_.volumes.contains(mount.source) &&
                    has_docker_mount_options(*draft_.project.root.find("services"), mount.source)) {
@@ -439,7 +487,11 @@ private:
     }
 
     void add_bind(const Mount& mount) {
-        const std::string path = draft_.path(*mount.node, mount.source);
+        const std::string_view name =
+            std::string_view(mount.source).substr(mount.source.rfind('/') + 1);
+        const std::string path = name.starts_with(".env") || name.ends_with(".env")
+                                     ? draft_.secrets_path(*mount.node, mount.source)
+                                     : draft_.path(*mount.node, mount.source);
         // "${PWD}/nginx.conf" is a file of the project, too.
         const std::string directory = absolute(draft_.world, draft_.path(*mount.node, "."));
         const bool is_own = !mount.source.starts_with('/') || path.starts_with(directory + "/");
@@ -460,6 +512,13 @@ private:
         }
         const std::string local = absolute(draft_.world, path);
         const std::string there = is_own ? path_on_node(path) : local;
+        const bool is_file = kind == PathKind::File || kind == PathKind::Program;
+        if (!is_file && !is_system_path(there) &&
+            draft_.belongs_to_production(*mount.node, mount.source) &&
+            is_written_volume(*draft_.project.root.find("services"), mount.source)) {
+            add_environment_volume(mount, label_for_path(path), "the path " + there);
+            return;
+        }
         draft_.node_paths.push_back({there, is_own ? local : "", !mount.read_only, service_.name});
         draft_.needs.volumes = true;
         if (exposes_engine_socket(there, mount.read_only)) {
@@ -741,7 +800,7 @@ private:
         );
         const std::string file = defined.text_at("file");
         const std::string variable = defined.text_at("environment");
-        const std::string path = file.empty() ? "" : draft_.path(defined, file);
+        const std::string path = file.empty() ? "" : draft_.secrets_path(defined, file);
         const std::string where = fmt::format("nomad/jobs/{}", draft_.project.name);
         const bool known = std::ranges::any_of(draft_.secrets, [&](const Secret& one) {
             return one.item == item;

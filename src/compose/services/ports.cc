@@ -136,7 +136,20 @@ private:
             }
         }
         // A host range for a single container port becomes a dynamic port.
-        const bool chosen = written.host.empty() || host->count() != inside->count();
+        const bool is_productions =
+            !written.host.empty() && draft_.belongs_to_production(node, written.host);
+        if (is_productions) {
+            draft_.note(
+                node,
+                "{}: the node's port {} is left to production, so this environment gets a free "
+                "one; to choose it, set ports in compose.{}.yaml",
+                service_.name,
+                written.host,
+                draft_.world.environment
+            );
+        }
+        const bool chosen =
+            written.host.empty() || host->count() != inside->count() || is_productions;
         for (std::int64_t i = 0; i < inside->count(); ++i) {
             const PublishedPort port{
                 .label = "",

@@ -2,6 +2,7 @@
 
 #include "base/letters.h"
 #include "compose/env_secrets.h"
+#include "compose/environment.h"
 #include "compose/reading/env_file.h"
 #include "compose/services/addresses.h"
 #include "compose/services/build.h"
@@ -447,11 +448,21 @@ private:
         for (const Node& file : files == nullptr ? std::vector<Node>{} : files->items) {
             const std::string written =
                 file.kind == Node::Kind::Map ? file.text_at("path") : file.text;
-            const std::string path = draft_.path(file, written);
+            const std::string path = draft_.secrets_path(file, written);
             const Node* required = file.find("required");
             if (draft_.world.inspect(path) == PathKind::Nothing) {
                 if (required != nullptr && !is_true(required)) {
                     continue;
+                }
+                if (const std::string shared = draft_.path(file, written); shared != path) {
+                    return draft_.input_error(
+                        file,
+                        "{}: an environment does not read production's env_file {}; put its own "
+                        "values into {}",
+                        service_.name,
+                        shared,
+                        path
+                    );
                 }
                 return draft_.input_error(
                     file,

@@ -1,5 +1,6 @@
 #include "compose/services/settings.h"
 
+#include "compose/environment.h"
 #include "compose/reading/env_file.h"
 #include "compose/reading/paths.h"
 #include "compose/value_parsers.h"
@@ -61,6 +62,24 @@ std::vector<std::string> usual_files(const World& world) {
         }
     }
     return {};
+}
+
+/// Adds compose.NAME.yaml, so that it overrides the other files.
+void add_environment_file(const World& world, std::vector<std::string>& files) {
+    if (world.environment.empty()) {
+        return;
+    }
+    for (const std::string_view usual : kDefaultComposeFiles) {
+        const std::string name =
+            std::string(usual).insert(usual.rfind('.'), "." + world.environment);
+        const std::string path = joined_path(world, parent_directory_of(files.front()), name);
+        if (is_file(world, path)) {
+            if (std::ranges::count(files, path) == 0) {
+                files.push_back(path);
+            }
+            return;
+        }
+    }
 }
 
 Result<bool> is_switched_on(const World& world, std::string_view name) {
@@ -127,11 +146,14 @@ Result<Settings> find_settings(const Request& request, const World& world, Notes
     std::vector<std::string> env_files = request.env_files;
     if (env_files.empty()) {
         env_files = listed(world.variable("COMPOSE_ENV_FILES"), ',');
+        for (std::string& path : env_files) {
+            path = own_secrets_file(world, path);
+        }
     }
     NL_TRY(const bool is_disabled, is_switched_on(world, "COMPOSE_DISABLE_ENV_FILE"));
     const bool takes_usual = env_files.empty() && !is_disabled;
     const auto add_usual = [&](const std::string& directory) -> Result<void> {
-        const std::string path = joined_path(world, directory, ".env");
+        const std::string path = own_secrets_file(world, joined_path(world, directory, ".env"));
         if (takes_usual && is_file(world, path)) {
             NL_TRY(
                 out.variables, with_env_files(out.variables, {path}, world, notes, out.derivations)
@@ -167,6 +189,7 @@ Result<Settings> find_settings(const Request& request, const World& world, Notes
             NL_TRY_VOID(add_usual(directory));
         }
     }
+    add_environment_file(world, out.files);
     if (out.profiles.empty()) {
         out.profiles = listed(out.variables("COMPOSE_PROFILES"), ',');
     }

@@ -1,0 +1,111 @@
+#include "release/protection.h"
+
+#include "base/value_access.h"
+#include "compose/hcl_text.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+namespace nl::release {
+namespace {
+
+struct Site {
+    std::vector<std::string> hosts{};
+    std::string path{};
+    Protection protection{};
+};
+
+void add_sites(const Value& owner, std::vector<Site>& to) {
+    for (const Value& service : list_at(owner, {"Services"})) {
+        for (const Value& publish : list_at(service, {"Publish"})) {
+            const std::string path = text_at(publish, {"Path"});
+            to.push_back(
+                {text_list_at(publish, {"Hosts"}),
+                 path == "/" ? "" : path,
+                 {text_list_at(publish, {"BasicAuth"}), text_list_at(publish, {"AllowIPs"})}}
+            );
+        }
+    }
+}
+
+std::vector<Site> sites_of(const Value& job) {
+    std::vector<Site> out;
+    for (const Value& group : list_at(job, {"TaskGroups"})) {
+        add_sites(group, out);
+        for (const Value& task : list_at(group, {"Tasks"})) {
+            add_sites(task, out);
+        }
+    }
+    return out;
+}
+
+/// Returns the one of `sites`, which is not empty, that gets the visitors of `old`.
+const Site& successor_of(const Site& old, const std::vector<Site>& sites) {
+    const auto rank = [&](const Site& one) {
+        return std::pair(
+            std::ranges::find_first_of(one.hosts, old.hosts) != one.hosts.end(),
+            one.path == old.path
+        );
+    };
+    return *std::ranges::max_element(sites, {}, rank);
+}
+
+}  // namespace
+
+Protection protection_of(const Value& job) {
+    for (const Site& site : sites_of(job)) {
+        if (!site.protection.empty()) {
+            return site.protection;
+        }
+    }
+    return {};
+}
+
+std::string with_protection(std::string text, const Protection& protection) {
+    constexpr std::string_view kOpening = " publish {\n";
+    const std::size_t at = text.find(kOpening);
+    if (at == std::string::npos) {
+        return text;
+    }
+    const std::string indent(at - text.rfind('\n', at) + 2, ' ');
+    std::string lines;
+    for (const auto& [key, list] :
+         {std::pair("basic_auth", &protection.basic_auth),
+          std::pair("allow_ips", &protection.allow_ips)}) {
+        std::vector<std::string> literals;
+        for (const std::string& entry : *list) {
+            literals.push_back(compose::hcl_raw_text(entry));
+        }
+        if (!literals.empty()) {
+            lines += fmt::format("{}{} = [{}]\n", indent, key, fmt::join(literals, ", "));
+        }
+    }
+    return text.insert(at + kOpening.size(), lines);
+}
+
+std::vector<std::string> name_lost_protection(const Value& running, const Value& next) {
+    std::vector<std::string> out;
+    const std::vector<Site> sites = sites_of(next);
+    for (const Site& old : sites.empty() ? std::vector<Site>() : sites_of(running)) {
+        const Protection& kept = successor_of(old, sites).protection;
+        const std::string name = (old.hosts.empty() ? "The site" : old.hosts.front()) + old.path;
+        if (!old.protection.basic_auth.empty() && kept.basic_auth.empty()) {
+            out.push_back(fmt::format(
+                "{} no longer asks for a password. To keep it, restore basic_auth in the job file.",
+                name
+            ));
+        }
+        if (!old.protection.allow_ips.empty() && kept.allow_ips.empty()) {
+            out.push_back(fmt::format(
+                "{} now accepts every address. To keep its filter, restore allow_ips in the job "
+                "file.",
+                name
+            ));
+        }
+    }
+    return out;
+}
+
+}  // namespace nl::release

@@ -1,0 +1,28 @@
+#pragma once
+// Keeps a site's password and address filter from disappearing unnoticed. Jobs are in the API's
+// form.
+
+#include "base/value.h"
+
+#include <string>
+#include <vector>
+
+namespace nl::release {
+
+struct Protection {
+    std::vector<std::string> basic_auth{};
+    std::vector<std::string> allow_ips{};
+
+    bool empty() const { return basic_auth.empty() && allow_ips.empty(); }
+};
+
+/// Returns that of the job's first `publish` block that has any.
+Protection protection_of(const Value& job);
+
+/// Adds the lines to the `publish` block of a generated job file, if it has one.
+std::string with_protection(std::string text, const Protection& protection);
+
+/// Returns a warning for each protection that `next` drops while it still publishes a site.
+std::vector<std::string> name_lost_protection(const Value& running, const Value& next);
+
+}  // namespace nl::release
