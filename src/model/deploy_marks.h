@@ -7,6 +7,10 @@ namespace nl::model {
 /// the task again although its definition was the same.
 inline constexpr const char* kReleasedAtMeta = "deploy_released_at";
 
+/// The key of a task's `meta` that changes with the values that `deploy` imports for it. It has an
+/// index, and the names of the replaced items.
+inline constexpr const char* kValuesMeta = "deploy_values";
+
 /// The label of a Docker task with the ID of the image that its tag stood for when it was deployed.
 inline constexpr const char* kImageIdLabel = "nomad-lite.image_id";
 

@@ -10,6 +10,7 @@
 #include "api/status.h"
 #include "model/consul_kv.h"
 #include "policy/variable_items.h"
+#include "server/version_values.h"
 #include "state/commands/settings.h"
 #include "state/queries/quota_storage.h"
 #include "wire/json.h"
@@ -105,8 +106,14 @@ model::VariableDecrypted with_meta(const model::VariableMetadata& meta) {
 
 /// Errors: Unavailable while this server does not hold the key; Corruption.
 Result<StringMap> decrypted(const state::VariableRow& row, const Context& c) {
-    return policy::open_items(
-        c.keyring.get(), row.key_id, row.meta.namespace_, row.meta.path, row.data.bytes
+    const auto open = [&c](const state::VariableRow& one) {
+        return policy::open_items(
+            c.keyring.get(), one.key_id, one.meta.namespace_, one.meta.path, one.data.bytes
+        );
+    };
+    NL_TRY(StringMap items, open(row));
+    return server::items_through_set(
+        row, std::move(items), server::value_set_for_reader(c.state, row, nullptr), open
     );
 }
 

@@ -40,6 +40,8 @@ struct JobRequest {
     bool hold = false;
     /// A resumed array keeps its successes, although its upload or its labels have changed.
     bool keep_results = false;
+    /// What `deploy` has imported for this version (api/jobs/version_values.h).
+    StringMap values{};
     NL_FIELDS(
         JobRequest,
         (1, job),
@@ -56,7 +58,8 @@ struct JobRequest {
         (12, diff),
         (13, environment),
         (14, hold),
-        (15, keep_results)
+        (15, keep_results),
+        (16, values)
     )
 };
 

@@ -13,6 +13,7 @@
 #include "api/jobs/job_intake.h"
 #include "api/jobs/region_jobs.h"
 #include "api/jobs/submitter_jobs.h"
+#include "api/jobs/version_values.h"
 #include "api/routes.h"
 #include "api/status.h"
 #include "api/volumes/csi_volumes.h"
@@ -264,6 +265,7 @@ Outcome register_with_volumes(
     if (body.keep_results) {
         NL_TRY_VOID(keep_array_results(job, body.resume ? old.get() : nullptr, context));
     }
+    NL_TRY(command.values, attach_value_set(job, old.get(), body.values, context));
     NL_TRY(const auto& admitted, admit_job(job, old.get(), body.policy_override, context));
     if (volume_warning.empty() && has_missing_volumes(job, context)) {
         return create_missing_volume(
@@ -535,13 +537,16 @@ struct VersionRequest {
     bool policy_override = false;
     /// What the version is marked as.
     bool stable = false;
+    /// A revert also returns to the values that `deploy` imported for the version.
+    bool restore_values = false;
     NL_FIELDS(
         VersionRequest,
         (1, job_id),
         (2, job_version),
         (3, enforce_prior_version),
         (4, policy_override),
-        (5, stable)
+        (5, stable),
+        (6, restore_values)
     )
 };
 
@@ -597,6 +602,7 @@ Outcome revert_job(
     model::Job job = *wanted;
     job.version_tag.reset();
     job.stable = false;
+    choose_reverted_values(job, *current, body.restore_values, context);
     NL_TRY(const auto& admitted, admit_job(job, current.get(), body.policy_override, context));
     job.submit_time = context.wall.unix_ns;
     job.nomad_token_id = submitter(context);

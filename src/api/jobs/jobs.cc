@@ -4,11 +4,13 @@
 #include "api/handling/listing.h"
 #include "api/handling/reading.h"
 #include "api/jobs/nomad_clients.h"
+#include "api/jobs/version_values.h"
 #include "api/routes.h"
 #include "api/status.h"
 #include "jobspec/diff/diff.h"
 #include "state/queries/pages.h"
 #include "wire/json.h"
+#include "wire/value_json.h"
 
 #include <fmt/format.h>
 
@@ -232,6 +234,19 @@ Result<std::vector<model::JobDiff>> diffs_of(
     return out;
 }
 
+/// Returns a JSON object with the names of the tokens that submitted the versions, by accessor ID.
+std::string submitter_names(
+    const Context& context, const std::vector<std::shared_ptr<const model::Job>>& all
+) {
+    Value::Map out;
+    for (const auto& version : all) {
+        if (const auto* token = context.state.acl_token(version->nomad_token_id)) {
+            out[version->nomad_token_id] = token->name;
+        }
+    }
+    return wire::write_json(out);
+}
+
 Outcome versions(const Request& request, const PathValues& path, const Context& context) {
     NL_TRY(const auto& which, version_diffs(request));
     return read_envelope(
@@ -239,6 +254,7 @@ Outcome versions(const Request& request, const PathValues& path, const Context& 
         context,
         [ns = namespace_of(request),
          id = path[0],
+         names_submitters = request.param("submitters") == "true",
          which](const Context& c, const ReadOptions&) -> Result<Look> {
             const auto job = c.state.job(ns, id);
             if (job == nullptr) {
@@ -264,7 +280,11 @@ Outcome versions(const Request& request, const PathValues& path, const Context& 
                 }
                 wire::append_json(out, *version);
             }
-            out += "],\"Diffs\":";
+            out += ']';
+            if (names_submitters) {
+                out += ",\"Submitters\":" + submitter_names(c, all);
+            }
+            out += ",\"Diffs\":";
             std::vector<model::JobDiff> diffs;
             if (which.wanted) {
                 NL_TRY(diffs, diffs_of(all, which));
@@ -465,10 +485,17 @@ constexpr Route kJobsRoutes[] = {
      "Read a job's latest deployment.",
      reads<latest_deployment>,
      {.answer = "Deployment", .timer = "job.latest_deployment", .reserves_end = true}},
-    {{kGet, "/v1/job/{id*}/versions", Where::Server, "ns:read-job", "diffs diff_tag diff_version"},
+    {{kGet,
+      "/v1/job/{id*}/versions",
+      Where::Server,
+      "ns:read-job",
+      "diffs diff_tag diff_version submitters"},
      "List a job's versions.",
      versions,
      {.timer = "job.get_job_versions", .reserves_end = true}},
+    {{kGet, "/v1/job/{id*}/value-changes", Where::Server, "ns:read-job", "version"},
+     "Name the imported values that a rollback to a version would change.",
+     value_changes},
     {{kGet, "/v1/job/{id*}/summary", Where::Server, "ns:read-job", ""},
      "Read a job's allocation counts by status.",
      reads<summary>,
@@ -493,7 +520,9 @@ constexpr Route kJobsRoutes[] = {
      "Read a job.",
      reads<get_job>,
      {.answer = "Job", .timer = "job.get_job"}},
-    {{kGet, "/v1/job/", Where::Server, "ns:read-job", ""}, "Reject a request without a job ID.", reads<no_job>},
+    {{kGet, "/v1/job/", Where::Server, "ns:read-job", ""},
+     "Reject a request without a job ID.",
+     reads<no_job>},
 };
 
 }  // namespace

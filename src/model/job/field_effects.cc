@@ -1,5 +1,7 @@
 #include "model/job/field_effects.h"
 
+#include "model/version_values.h"
+
 #include <algorithm>
 #include <tuple>
 #include <vector>
@@ -28,6 +30,7 @@ StringMap combined_meta(const Job& job, const TaskGroup& group, const Task& task
     StringMap meta = task.meta;
     meta.insert(group.meta.begin(), group.meta.end());
     meta.insert(job.meta.begin(), job.meta.end());
+    meta.erase(kValueSetMeta);
     return meta;
 }
 

@@ -5,15 +5,17 @@
 #include "model/agent_service.h"
 #include "model/allocation/instance_data.h"
 #include "model/runs/submitter.h"
+#include "model/version_values.h"
 #include "server/nodes/consul_queries.h"
 #include "server/nodes/node_streams.h"
 #include "server/nodes/predecessors.h"
+#include "server/version_values.h"
 #include "server/volumes/volume_claims.h"
 #include "state/commands/records.h"
+#include "state/features.h"
 #include "state/queries/trusted_nodes.h"
 
 #include <algorithm>
-#include "state/features.h"
 
 namespace nl::server {
 namespace {
@@ -73,7 +75,11 @@ void NodeStreams::more(SessionId id, protocol::NodeMore frame, const Now& at) {
         return;
     }
     if (found->second.stage == Stage::New) {
-        refuse(id, {ErrorCode::FailedPrecondition, "protocol error: a node session must start with a hello message"});
+        refuse(
+            id,
+            {ErrorCode::FailedPrecondition,
+             "protocol error: a node session must start with a hello message"}
+        );
     } else if (frame.services) {
         services(id, std::move(*frame.services), at);
     } else if (frame.watch) {
@@ -111,8 +117,9 @@ void NodeStreams::tick(const Now& at) {
 
 void NodeStreams::time_watch(SessionId id, std::uint64_t number, const Now& at) {
     const protocol::WatchRequest& request = sessions_.at(id).watches.at(number).request;
-    const auto alloc = request.kind == protocol::WatchKind::Alloc ? at.snapshot.alloc(request.alloc_id)
-                                                                  : std::nullopt;
+    const auto alloc = request.kind == protocol::WatchKind::Alloc
+                           ? at.snapshot.alloc(request.alloc_id)
+                           : std::nullopt;
     if (const Duration left = alloc ? remaining_gang_delay(*alloc, at.wall) : Duration{};
         left.ns > 0) {
         timed_watches_.emplace(at.now + left, id, number);
@@ -305,7 +312,10 @@ Result<Bytes> NodeStreams::look_for_task(
             !state::is_trusted_node(at.snapshot, alloc.node_id())) {
             return fail(ErrorCode::PermissionDenied, "the node is not trusted with members' jobs");
         }
-        if (!is_own_environment && !sees(policy::ObjectKind::VariableItems, request.name)) {
+        // A cluster without ACLs would otherwise allow it.
+        const bool is_value_set = request.name.starts_with(model::kValueSetsPrefix);
+        if (is_value_set ||
+            (!is_own_environment && !sees(policy::ObjectKind::VariableItems, request.name))) {
             return refuse(fmt::format("variable \"{}\"", request.name));
         }
         protocol::VariableAnswer answer;
@@ -315,6 +325,19 @@ Result<Bytes> NodeStreams::look_for_task(
                 return fail(ErrorCode::Unimplemented, "this server does not support variables");
             }
             NL_TRY(answer.variable, options_.open_variable(at.snapshot, *row));
+            const auto open = [&](const state::VariableRow& set) -> Result<StringMap> {
+                NL_TRY(auto opened, options_.open_variable(at.snapshot, set));
+                return std::move(opened.items);
+            };
+            NL_TRY(
+                answer.variable.items,
+                items_through_set(
+                    *row,
+                    std::move(answer.variable.items),
+                    value_set_for_reader(at.snapshot, *row, &alloc.job()),
+                    open
+                )
+            );
             answer.found = true;
         }
         return encode(answer);
@@ -412,7 +435,9 @@ Result<Bytes> NodeStreams::look(
                 );
             }
             if (!options_.sign_identity) {
-                return fail(ErrorCode::Unimplemented, "this server cannot sign workload identities");
+                return fail(
+                    ErrorCode::Unimplemented, "this server cannot sign workload identities"
+                );
             }
             NL_TRY(
                 const protocol::IdentityAnswer answer,
@@ -421,7 +446,10 @@ Result<Bytes> NodeStreams::look(
             return encode(answer);
         }
     }
-    return fail(ErrorCode::InvalidArgument, "unknown watch type; check that servers and nodes run the same version");
+    return fail(
+        ErrorCode::InvalidArgument,
+        "unknown watch type; check that servers and nodes run the same version"
+    );
 }
 
 void NodeStreams::watch_changes(const std::vector<state::Effects>& effects, const Now& at) {
@@ -468,6 +496,13 @@ void NodeStreams::watch_changes(const std::vector<state::Effects>& effects, cons
     };
     for (const state::Effects& e : effects) {
         for (const state::Change& change : e.changes) {
+            if (change.table == state::TableId::JobVersions) {
+                // Other jobs read the variable through the value set of the current version.
+                add(
+                    {protocol::WatchKind::Variable, change.namespace_, job_variable_path(change.key)
+                    }
+                );
+            }
             if (change.table == state::TableId::Variables) {
                 add({protocol::WatchKind::Variable, change.namespace_, change.key});
                 add({protocol::WatchKind::VariableList, change.namespace_, ""});
@@ -498,6 +533,17 @@ void NodeStreams::watch_changes(const std::vector<state::Effects>& effects, cons
             }
         }
         for (const state::AllocChange& change : e.allocs) {
+            // An update in place gives the allocation the values of its new version.
+            if (const auto updated = change.for_node && !change.created && !change.is_terminal
+                                         ? at.snapshot.alloc(change.id)
+                                         : std::nullopt;
+                updated && updated->job().meta.contains(model::kValueSetMeta)) {
+                add(
+                    {protocol::WatchKind::Variable,
+                     updated->namespace_(),
+                     job_variable_path(updated->job_id())}
+                );
+            }
             if (const auto alloc = is_alloc_watch(first_alloc_watch) ? at.snapshot.alloc(change.id)
                                                                      : std::nullopt) {
                 for (const Uuid& named : watches_affected_by(at.snapshot, *alloc)) {

@@ -4,6 +4,7 @@
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
 #include "state/apply/item_records.h"
+#include "state/apply/version_values.h"
 #include "state/command.h"
 #include "state/commands/settings.h"
 #include "state/containers/row_of.h"
@@ -85,6 +86,7 @@ void remove_rows_about(Applying& a, const model::Job& job) {
         t.host_volume_claims.erase(a.heap(), slot);
     }
     release_disks_of(a, job);
+    prune_value_sets(a, ns, job.id);
     commands::VariableApply environment{.op = commands::VariableOp::Delete};
     environment.variable.meta.namespace_ = ns;
     environment.variable.meta.path = model::environment_path(job.id);

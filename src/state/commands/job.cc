@@ -5,6 +5,7 @@
 #include "state/apply/item_controls.h"
 #include "state/apply/item_records.h"
 #include "state/apply/scaling_policies.h"
+#include "state/apply/version_values.h"
 #include "state/commands/apply_job.h"
 #include "state/commands/array_changes.h"
 #include "state/commands/job_amendment.h"
@@ -129,6 +130,7 @@ void prune_versions(Applying& a, const std::string& ns, const std::string& id, s
         stable -= job->stable ? 1 : 0;
         --left;
     }
+    prune_value_sets(a, ns, id);
     auto& submissions = a.tables().job_submissions;
     const auto slots = submissions.range<SubmissionById>({ns, id, 0}, {ns, id, UINT64_MAX}).slots();
     for (std::size_t i = 0; i + kept < slots.size(); ++i) {
@@ -354,6 +356,9 @@ Result<void> apply(Applying& a, JobRegister&& command) {
     }
     if (command.environment) {
         NL_TRY_VOID(apply(a, VariableApply{.variable = std::move(*command.environment)}));
+    }
+    if (command.values) {
+        NL_TRY_VOID(apply(a, VariableApply{.variable = std::move(*command.values)}));
     }
     command.job = with_item_numbers(
         a, std::move(command.job), known.get(), static_cast<bool>(command.environment)

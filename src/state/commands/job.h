@@ -46,6 +46,8 @@ struct JobRegister {
     /// The job differs from the registered one only in its time limit, which then also applies to
     /// its running items. Requires has_team_settings().
     bool changes_time_limit{};
+    /// The value set that the job names (model/version_values.h). Requires has_version_values().
+    Box<VariableRow> values{};
 
     NL_FIELDS(
         JobRegister,
@@ -58,7 +60,8 @@ struct JobRegister {
         (7, resume),
         (8, environment),
         (9, hold),
-        (20, changes_time_limit)
+        (20, changes_time_limit),
+        (30, values)
     )
 };
 
