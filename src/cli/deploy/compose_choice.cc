@@ -3,6 +3,7 @@
 #include "base/strings.h"
 #include "cli/deploy/job_images.h"
 #include "cli/deploy/project_files.h"
+#include "cli/deploy/project_selection.h"
 #include "cli/deploy/provenance.h"
 #include "detect/generated_file.h"
 #include "expr/capture_adapter.h"
@@ -138,10 +139,10 @@ Result<std::string> choose_compose_or_dockerfile(
     }
     return fmt::format(
         "Only the {} was deployed, without the other services, volumes and variables of {}. For "
-        "the whole project, run: {} deploy -compose",
+        "the whole project, run: {} -compose",
         dockerfile,
         file,
-        context.program()
+        deploy_command_for(context, options.environment)
     );
 }
 

@@ -33,23 +33,6 @@ std::string checksum_of_text(std::string_view text) {
     return fmt::format("{:08x}", crc32c(text));
 }
 
-/// A token that may not read variables gets none.
-Result<ProjectInputs> read_stored_inputs(Api& api, const std::string& job) {
-    NL_TRY(StringMap items, or_empty_if_rejected(read_job_secrets(api, job + kInputsVariable)));
-    ProjectInputs out{
-        .accepted_settings = items.contains("settings") ? items.at("settings") : "",
-        .is_stored = !items.empty()
-    };
-    for (const auto& [key, to] :
-         {std::pair("files", &out.files), std::pair("variables", &out.variables)}) {
-        const Value parsed = parse_json(items[key]).value_or(Value());
-        for (const auto& [name, text] : Doc(parsed).map()) {
-            (*to)[name] = Doc(text).text();
-        }
-    }
-    return out;
-}
-
 /// Returns the checkout and the shell, with the stored env files in place of missing ones.
 compose::World world_of_project(const Context& context, ComposeProject& project) {
     const compose::World local = compose_world(context.env());
@@ -139,7 +122,9 @@ Result<void> run_conversion(
         .deploy = deployment_of_project(directory, options, project),
         .spread = options.spread
     };
-    NL_TRY(project.result, compose::import_project(request, world_of_project(context, project)));
+    compose::World world = world_of_project(context, project);
+    world.environment = options.environment;
+    NL_TRY(project.result, compose::import_project(request, world));
     return {};
 }
 
@@ -335,6 +320,22 @@ void record_conversion(
 
 }  // namespace
 
+Result<ProjectInputs> read_stored_inputs(Api& api, const std::string& job) {
+    NL_TRY(StringMap items, or_empty_if_rejected(read_job_secrets(api, job + kInputsVariable)));
+    ProjectInputs out{
+        .accepted_settings = items.contains("settings") ? items.at("settings") : "",
+        .is_stored = !items.empty()
+    };
+    for (const auto& [key, to] :
+         {std::pair("files", &out.files), std::pair("variables", &out.variables)}) {
+        const Value parsed = parse_json(items[key]).value_or(Value());
+        for (const auto& [name, text] : Doc(parsed).map()) {
+            (*to)[name] = Doc(text).text();
+        }
+    }
+    return out;
+}
+
 std::string service_of_task(const ComposeProject* project, const std::string& task) {
     if (project == nullptr || project->result.service_names.contains(task)) {
         return task;
@@ -349,9 +350,11 @@ std::string text_of_compose_files(
     const detect::SourceTree tree = source_tree_of(directory);
     std::string all;
     for (const std::string& name : tree.list("")) {
-        all += expr::contains_match(name, R"(\A(docker-)?compose(\.override)?\.ya?ml\z)")
-                   ? tree.text(name)
-                   : "";
+        const std::string part =
+            expr::first_capture(name, R"(\A(?:docker-)?compose(\.(?:[\w-]+\.)?)ya?ml\z)");
+        const bool is_read =
+            part == "." || part == ".override." || part == "." + options.environment + ".";
+        all += is_read ? tree.text(name) : "";
     }
     for (const std::string& name : options.compose_files) {
         all += tree.text(name);
@@ -374,7 +377,8 @@ Result<void> convert_compose_project(
     ComposeProject& project
 ) {
     const bool is_new_file = earlier.empty();
-    const std::string name = is_new_file ? context.text("name") : options.name;
+    const std::string name =
+        is_new_file && options.environment.empty() ? context.text("name") : options.name;
     if (project.job.empty()) {
         const bool is_named =
             name.empty() && run_conversion(context, directory, "", options, project);
@@ -420,6 +424,13 @@ Result<void> convert_compose_project(
     }
     NL_TRY_VOID(converted);
     NL_TRY_VOID(check_embedded_files_exist(earlier, project));
+    if (!options.environment.empty() && project.used.files.empty() &&
+        io::exists(directory + "/.env")) {
+        project.result.notes.push_back(fmt::format(
+            "An environment does not read production's .env. Put its own values into .env.{}.",
+            options.environment
+        ));
+    }
     record_conversion(directory, project, options);
     return {};
 }

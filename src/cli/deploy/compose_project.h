@@ -26,6 +26,9 @@ struct ProjectInputs {
     bool is_stored{};
 };
 
+/// A token that may not read variables gets none.
+Result<ProjectInputs> read_stored_inputs(Api& api, const std::string& job);
+
 struct ComposeProject {
     compose::Import result{};
     /// The job that the project is deployed as, and its registered version or null.

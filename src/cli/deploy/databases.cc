@@ -160,12 +160,15 @@ private:
             return before_;
         } else {
             NL_TRY(file_.text, database_job_text(name, kind_.name, is_private()));
-            NL_TRY_VOID(io::write_file_atomic(path, file_.text, 0644));
+            // The file is production's too.
+            NL_TRY_VOID(
+                is_preview() ? Result<void>() : io::write_file_atomic(path, file_.text, 0644)
+            );
             print_progress(
                 context_,
                 fmt::format(
-                    "Wrote {}. The application receives {}.{}",
-                    file_.name,
+                    "{}The application receives {}.{}",
+                    is_preview() ? "" : fmt::format("Wrote {}. ", file_.name),
                     url_.variable,
                     is_private() ? ""
                                  : " Without the private network, the database listens on a port "

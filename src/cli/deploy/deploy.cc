@@ -11,6 +11,7 @@
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/project_job_file.h"
 #include "cli/deploy/project_mounts.h"
+#include "cli/deploy/promotion.h"
 #include "cli/deploy/provenance.h"
 #include "cli/deploy/release_facts.h"
 #include "cli/deploy/rollout.h"
@@ -21,7 +22,9 @@
 #include "cli/deploy/version_submitter.h"
 #include "cli/deploy/volume_files.h"
 #include "detect/application.h"
+#include "detect/generated_file.h"
 #include "detect/label.h"
+#include "release/environments.h"
 
 #include <algorithm>
 
@@ -77,6 +80,8 @@ struct VersionInputs {
     ImagePins pins{};
     /// The commit from which the images were built; empty if there is none.
     std::string commit{};
+    /// The record of each built image's arguments, if an environment or -from needs it.
+    StringMap build_arguments{};
 };
 
 struct PlannedVersion {
@@ -100,8 +105,9 @@ public:
             context_.ui().raw(source_.file().text);
             return 0;
         }
-        NL_TRY(const Value draft, source_.parse_draft());
+        NL_TRY(Value draft, source_.parse_draft());
         NL_TRY_VOID(find_registered_job(draft));
+        NL_TRY_VOID(check_target(draft));
         if (stops_preview()) {
             return stop_preview();
         }
@@ -110,8 +116,13 @@ public:
                 check_same_project(api_, before_, draft, source_.file().text, source_.is_new_file())
             );
         }
-        NL_TRY_VOID(source_.load_edited_project(name_));
+        NL_TRY_VOID(source_.load_edited_project(draft));
+        NL_TRY(draft, source_.parse_draft());
         NL_TRY(const Value planned, as_deployed(draft));
+        NL_TRY_VOID(check_environment(planned));
+        if (context_.flags().given("from")) {
+            NL_TRY(promoted_, find_promoted_version(context_, api_, project_name(), id_));
+        }
         NL_TRY_VOID(check_hosts_are_free(api_, planned));
         NL_TRY_VOID(check_service_names_are_free(api_, planned, before_));
         NL_TRY_VOID(source_.write());
@@ -134,6 +145,16 @@ private:
         return is_preview() && context_.flags().duration("ttl") <= Duration{};
     }
     const ComposeProject* project() const { return source_.project(); }
+    const std::string& environment() const { return source_.selection().environment; }
+    /// Returns the name of production's job.
+    std::string project_name() const {
+        return environment().empty() ? name_ : release::split_environment_job(name_).project;
+    }
+    ImageSources image_sources(Doc draft) const {
+        return {
+            directory_, draft, project() != nullptr ? &project()->result : nullptr, environment()
+        };
+    }
 
     Result<void> deploy(Doc draft, VersionSubmitter& submitter) {
         NL_TRY(const VersionInputs inputs, gather_inputs(draft));
@@ -171,6 +192,10 @@ private:
             store_project_inputs(context_, api_, *project());
         }
         if (deployed) {
+            // Without a value set, a version that still runs would read the new values.
+            if (values_.is_staged && (!context_.on("detach") || has_value_set(before_))) {
+                settle_values(api_, id_);
+            }
             return 0;
         }
         submitter.warn_of_changed_services();
@@ -201,6 +226,81 @@ private:
             running_check_ = was_healthy ? first_check_type(before_) : "";
         }
         return {};
+    }
+
+    Result<void> check_target(Doc draft) {
+        if (is_preview() && !environment().empty()) {
+            return failure(
+                "a preview is a copy of production, and not of {}: leave out -preview, or pass "
+                "-environment production",
+                environment()
+            );
+        }
+        release::TargetFacts facts = command_facts(context_, api_, draft);
+        facts.effect = release::Effect::Deploys;
+        facts.is_named = facts.is_named || is_preview();
+        facts.is_new_file = source_.is_new_file();
+        const auto record = detect::read_generation_record(source_.file().text);
+        facts.is_compose =
+            record ? record->options.compose : !detect::compose_file_in(source_.tree()).empty();
+        NL_TRY(
+            const release::Target target,
+            decide_target(context_, api_, facts, {directory_, source_.file().text, before_})
+        );
+        return target.doubt.empty() ? Result<void>() : doubt_error(context_, target, before_);
+    }
+
+    /// Fails if an environment would use something of production's, or take over another job.
+    Result<void> check_environment(Doc job) {
+        if (environment().empty()) {
+            return {};
+        }
+        const std::string expected = release::environment_job(
+            detect::first_nonempty({source_.selection().project, project_name()}), environment()
+        );
+        if (id_ != expected) {
+            return failure("the job in {} must be named {}", source_.file().name, expected);
+        }
+        NL_TRY(const std::string source, registered_source(api_, before_));
+        const auto record = detect::read_generation_record(source);
+        const bool is_other_job = !before_.is_null() && source_.is_new_file() &&
+                                  (!record || record->options.environment != environment());
+        if (is_other_job && !context_.on("replace")) {
+            return failure(
+                "job {} already exists and is not this environment: choose another name for the "
+                "environment, or use -replace to take over the job with its secrets and data",
+                id_
+            );
+        }
+        NL_TRY(const Value registered, api_.find_if_allowed({"job", project_name()}));
+        for (const Value& production : {registered, production_draft()}) {
+            const auto shared = release::shared_with_production(job.value(), production);
+            if (!shared.empty()) {
+                return failure(
+                    "{0} would share {1} with production. Give it its own: with a flag, in "
+                    ".env.{0}, "
+                    "in compose.{0}.yaml or in its job file",
+                    environment(),
+                    fmt::join(shared, " and ")
+                );
+            }
+        }
+        return {};
+    }
+
+    /// Returns null if production has no job file that can be parsed.
+    Value production_draft() const {
+        const JobFile file{
+            "production", source_tree_of("").text(source_.selection().production_path)
+        };
+        const StringMap images = image_placeholders(file);
+        const ScopedWorkingDirectory working(directory_);
+        const auto parsed = context_.env().parse_job(
+            {.source = file.text,
+             .filename = file.name,
+             .variable_flags = {images.begin(), images.end()}}
+        );
+        return parsed ? parsed->job : Value();
     }
 
     Result<std::string> job_id() const {
@@ -256,10 +356,18 @@ private:
         VersionInputs out;
         // The slow steps come first, so that the user stops a running project only after them.
         NL_TRY(out.images, images_for(draft, placeholders));
+        const bool is_built = !context_.flags().given("image") && !reuses_images(context_);
+        if (!promoted_.is_null() || (is_built && !environment().empty())) {
+            for (const auto& [variable, image] : out.images) {
+                NL_TRY(
+                    out.build_arguments[image],
+                    build_arguments_of(context_, image_sources(draft), variable)
+                );
+            }
+        }
         NL_TRY(out.pins, source_.complete(out.images, id_, before_));
         NL_TRY(StringMap files, prepare_volumes(directories));
         out.images.merge(files);
-        const bool is_built = !context_.flags().given("image") && !context_.on("no-build");
         if (is_built && out.images.contains("image")) {
             NL_TRY_VOID(source_.adopt_built_image(out.images.at("image")));
         }
@@ -293,12 +401,14 @@ private:
         if (context_.flags().given("image")) {
             return StringMap{{placeholders.begin()->first, context_.text("image")}};
         }
+        if (!promoted_.is_null()) {
+            return running_images(promoted_, draft, placeholders, "-from");
+        }
         if (!context_.on("no-build")) {
-            const compose::Import* converted = project() != nullptr ? &project()->result : nullptr;
-            return make_images(context_, api_, directory_, id_, draft, placeholders, converted);
+            return make_images(context_, api_, image_sources(draft), id_, placeholders);
         }
         NL_TRY(const Value running, before_.is_null() ? api_.find({"job", name_}) : before_);
-        return running_images(running, draft, placeholders);
+        return running_images(running, draft, placeholders, "-no-build");
     }
 
     /// Checks that nothing else uses the job's data, and uploads the directories that populate it.
@@ -360,6 +470,9 @@ private:
                 }
         };
         std::ranges::move(release::name_losses(losses), std::back_inserter(warnings));
+        std::ranges::move(
+            release::name_lost_protection(before_, job), std::back_inserter(warnings)
+        );
         return PlannedVersion{std::move(job), std::move(plan), std::move(warnings)};
     }
 
@@ -401,6 +514,14 @@ private:
         NL_TRY(Value job, source_.parse(inputs.images));
         label_with_commit(job, inputs.images, inputs.commit, before_);
         pin_images(job, inputs.pins);
+        if (!promoted_.is_null()) {
+            for (const std::string& warning :
+                 take_promoted_images(job, promoted_, inputs.build_arguments)) {
+                context_.warn_last(warning);
+            }
+        } else if (!environment().empty()) {
+            label_with_build_arguments(job, inputs.build_arguments, before_);
+        }
         if (source_.has_generation_record()) {
             NL_TRY(
                 taken_over_counts_, keep_scaled_counts(api_, job, before_, project() != nullptr)
@@ -441,11 +562,14 @@ private:
         for (const std::string& warning : version.warnings) {
             context_.ui().warn(warning);
         }
+        if (is_preview() || !environment().empty()) {
+            record_project_copy(api_, project_name());
+        }
         NL_TRY_VOID(record_taken_over_counts(api_, id_, taken_over_counts_));
         NL_TRY_VOID(store_secrets_if_allowed(version.job));
         mark_changed_values(version.job, values_, before_);
         NL_TRY_VOID(prepare(version.job));
-        NL_TRY_VOID(submitter.submit(std::move(version.job), inputs.images));
+        NL_TRY_VOID(submitter.submit(std::move(version.job), inputs.images, values_.after));
         if (version.plan.is_new_version && !before_.is_null()) {
             warn_of_moved_ports(version.plan.adjustments.preferred_nodes);
         }
@@ -464,7 +588,7 @@ private:
             NL_TRY_VOID(add_job_secrets(context_, api_, id_, generated));
         }
         if (!local.items.empty()) {
-            NL_TRY(values_, import_values(context_, api_, id_, local, before_.is_null()));
+            NL_TRY(values_, import_values(context_, api_, id_, local, before_));
         }
         return {};
     }
@@ -499,7 +623,10 @@ private:
         );
         NL_TRY(const auto running, running_version(api_, id_));
         const bool is_current = Doc(plan)["Diff"]["Type"].text() == "None" && running;
-        return is_current ? Result<void>() : run_release_command(context_, api_, job);
+        return is_current ? Result<void>()
+                          : run_release_command(
+                                context_, api_, job, values_.is_staged ? values_.after : StringMap()
+                            );
     }
 
     void warn_of_moved_ports(const StringMap& preferred) {
@@ -531,7 +658,7 @@ private:
         NL_TRY_VOID(source_.check_only_the_port());
         NL_TRY(Value job, job_with_images(inputs));
         NL_TRY(job, as_deployed(std::move(job)));
-        return submitter.submit(std::move(job), inputs.images);
+        return submitter.submit(std::move(job), inputs.images, values_.after);
     }
 
     Context& context_;
@@ -545,6 +672,8 @@ private:
     std::string id_;
     /// The job before this deployment; null if it is new.
     Value before_;
+    /// The version whose images -from takes, or null.
+    Value promoted_;
     /// The type of the check of the running version, if the job file was generated again.
     std::string running_check_;
 };

@@ -1,13 +1,71 @@
 // The flags of `deploy`, and the combinations of them that are rejected.
 
+#include "base/strings.h"
 #include "cli/deploy/deploy.h"
 #include "cli/deploy/file_flags.h"
 #include "cli/deploy/hook.h"
+#include "cli/deploy/job_images.h"
+#include "cli/deploy/project_files.h"
+#include "cli/deploy/project_selection.h"
+#include "detect/application.h"
+#include "detect/label.h"
+#include "expr/capture_adapter.h"
 
+#include <algorithm>
 #include <filesystem>
 
 namespace nl::cli {
 namespace {
+
+bool is_service_of_working_directory(const Context& context, const std::string& name) {
+    const detect::SourceTree tree = source_tree_of(".");
+    const std::string file = detect::compose_file_in(tree);
+    if (file.empty()) {
+        return false;
+    }
+    // A project may not convert before it has its env file, or -port.
+    const auto project = import_for_deploy(context, ".", {});
+    return project ? project->service_names.contains(name)
+                   : std::ranges::count(
+                         expr::all_captures(tree.text(file), R"(^[ \t]{1,4}([\w.-]+):)"), name
+                     ) > 0;
+}
+
+/// With Compose, `up web` updates a service. Here it would publish that service's `directory` as a
+/// new application. `directory` is empty if there is none.
+Result<void> check_is_not_a_service(
+    Context& context, const std::string& argument, const std::string& directory
+) {
+    const std::string name(strings::trim_right(strings::clean_path(argument), "/"));
+    const bool is_asked_for =
+        context.flags().given("name") || context.flags().given("file") || context.on("output");
+    if (name == "." || is_asked_for || !is_service_of_working_directory(context, name)) {
+        return {};
+    }
+    NL_TRY(const auto environment, given_environment(context));
+    const std::string whole = deploy_command_for(context, environment.value_or(""));
+    if (directory.empty()) {
+        return failure(
+            "{} is a service. This deploys the project, and updates the services that have "
+            "changed: {}",
+            name,
+            whole
+        );
+    }
+    NL_TRY(const auto api, context.api());
+    NL_TRY(const Value job, api->find({"job", detect::as_label(name)}));
+    if (!job.is_null() || !job_files_in(directory).value_or(std::vector<std::string>()).empty()) {
+        return {};
+    }
+    return failure(
+        "{0} is a service of this directory's project, and also a directory, so nothing was "
+        "deployed.\n"
+        "For the project, with its changed services: {1}\nFor a separate application: {2}",
+        name,
+        whole,
+        command_naming_job(context, "", "-name " + detect::as_label(name))
+    );
+}
 
 Result<int> run_deploy(Context& context) {
     if (context.flags().given("hook")) {
@@ -28,6 +86,9 @@ Result<int> run_deploy(Context& context) {
               "f",
               "profile",
               "env-file",
+              "environment",
+              "from",
+              "keep-edits",
               "local-image"}) {
             if (context.flags().given(flag)) {
                 return failure(
@@ -49,9 +110,13 @@ Result<int> run_deploy(Context& context) {
         (context.on("no-build") || context.flags().given("image"))) {
         return context.usage_error("-local-image cannot be used with -no-build or -image");
     }
+    if (context.flags().given("from") && (context.on("no-build") || is_image_given(context))) {
+        return context.usage_error("-from cannot be used with -no-build, -image or -local-image");
+    }
     const std::string named = context.arguments().empty() ? "." : context.argument(0);
     std::error_code error;
     const std::filesystem::path directory = std::filesystem::canonical(named, error);
+    NL_TRY_VOID(check_is_not_a_service(context, named, error ? "" : directory.string()));
     if (error || !std::filesystem::is_directory(directory, error)) {
         return failure("{} is not a directory; use -file to specify a job file", named);
     }
@@ -70,9 +135,9 @@ void add_deploy_commands(Registry& registry) {
             "source code,\n"
             "it first writes a starter Dockerfile.\n"
             "The first run writes a job file. Later runs keep it up to date and add their flags to "
-            "it,\n"
-            "until you edit it. The flags that describe the application or its Compose project "
-            "apply only to such a generated job file. Each run builds or packs an image, uploads "
+            "it.\n"
+            "If you have edited it, they merge their changes with yours. Each run builds or packs "
+            "an image, uploads "
             "the missing layers and "
             "waits\n"
             "until the new version is healthy. Progress goes to standard error, and the URL "
@@ -90,6 +155,8 @@ void add_deploy_commands(Registry& registry) {
         .example("deploy -f compose.yaml -f compose.production.yaml")
         .example("deploy -schedule \"30 3 * * *\" -command \"python3 report.py\"")
         .example("deploy -with postgres -release \"npm run migrate\"")
+        .example("deploy -environment staging")
+        .example("deploy -from staging")
         .example("deploy -preview")
         .example("deploy -hook shop.git")
         .list_flag("host", "A host name. Defaults to NAME under the cluster's domain.")
@@ -114,6 +181,9 @@ void add_deploy_commands(Registry& registry) {
         )
         .bool_flag("replace", "Replace a job of the same name that another project deployed.")
         .text_flag("file", "The job file. Defaults to the directory's only *.nomad.hcl.")
+        .bool_flag("keep-edits", "Resolve conflicts in an edited job file in favor of your edits.")
+        .flag(environment_flag())
+        .text_flag("from", "Deploy the images that this environment runs, without a build.")
         .bool_flag("compose", "Use the compose file even if there is also a Dockerfile.")
         .list_flag("f", "A compose file. Later files override earlier ones.")
         .list_flag("profile", "A profile of the compose project.")

@@ -20,12 +20,15 @@ struct JobSetting {
     std::string owner;
     std::string line;
     std::string hash;
+    std::size_t index{};
 };
 
 std::vector<JobSetting> settings_in(const std::string& text) {
     std::vector<JobSetting> out;
     std::string owner;
+    std::size_t count = 0;
     for (std::string_view line : strings::split(text, "\n")) {
+        ++count;
         line = strings::trim(line);
         if (const std::size_t comment = line.rfind(" # ");
             comment != std::string_view::npos && !line.substr(comment).contains('"')) {
@@ -45,7 +48,8 @@ std::vector<JobSetting> settings_in(const std::string& text) {
         if (is_relevant && !key.starts_with('#') &&
             key.find_first_not_of("{}[]") != std::string::npos) {
             const std::string hash = fmt::format("{:08x}", crc32c((is_of_task ? owner : "") + key));
-            out.push_back({owner, std::string(line), hash.substr(0, kSettingHashDigits)});
+            out.push_back({owner, std::string(line), hash.substr(0, kSettingHashDigits), count - 1}
+            );
         }
     }
     return out;
@@ -55,6 +59,14 @@ std::set<std::string> hashes_of(const std::vector<JobSetting>& settings) {
     std::set<std::string> out;
     for (const JobSetting& setting : settings) {
         out.insert(setting.hash);
+    }
+    return out;
+}
+
+std::set<std::string> split_hashes(const std::string& hashes) {
+    std::set<std::string> out;
+    for (std::size_t at = 0; at < hashes.size(); at += kSettingHashDigits) {
+        out.insert(hashes.substr(at, kSettingHashDigits));
     }
     return out;
 }
@@ -87,16 +99,27 @@ std::string hash_settings(const std::string& generated) {
     return fmt::format("{}", fmt::join(hashes_of(settings_in(generated)), ""));
 }
 
+release::MergeBase base_from_settings(
+    const std::string& setting_hashes, const std::string& edited, const std::string& generated
+) {
+    const std::set<std::string> known = split_hashes(setting_hashes);
+    release::MergeBase out;
+    for (const auto& [text, lines] :
+         {std::pair(&edited, &out.edited_lines), std::pair(&generated, &out.generated_lines)}) {
+        for (const JobSetting& setting : settings_in(*text)) {
+            (*lines)[setting.index] = known.contains(setting.hash);
+        }
+    }
+    return out;
+}
+
 Result<void> check_edited_job_file(
     const JobFile& file,
     const detect::DeployOptions& earlier,
     const std::string& generated,
     const ProjectChanges& changes
 ) {
-    std::set<std::string> base;
-    for (std::size_t at = 0; at < earlier.setting_hashes.size(); at += kSettingHashDigits) {
-        base.insert(earlier.setting_hashes.substr(at, kSettingHashDigits));
-    }
+    const std::set<std::string> base = split_hashes(earlier.setting_hashes);
     const std::vector<JobSetting> edited = settings_in(file.text);
     const std::vector<JobSetting> wanted = settings_in(generated);
     const std::set<std::string> edited_hashes = hashes_of(edited);
@@ -124,7 +147,8 @@ Result<void> check_edited_job_file(
         lines.emplace_back("  ...");
     }
     return failure(
-        "the compose project has changed, but {0} was edited and is never overwritten:\n{1}\nMake "
+        "the compose project has changed, but {0} was edited and cannot be merged with "
+        "it:\n{1}\nMake "
         "these changes in {0}, or delete it to generate it again. To maintain it by yourself from "
         "now on, remove its line \"# Generated from {{...}}\"",
         file.name,

@@ -4,6 +4,7 @@
 
 #include "cli/deploy/deploy_output.h"
 #include "detect/application.h"
+#include "release/job_file_merge.h"
 
 #include <string>
 
@@ -11,6 +12,11 @@ namespace nl::cli {
 
 /// Returns the value for DeployOptions::setting_hashes.
 std::string hash_settings(const std::string& generated);
+
+/// Says which lines of the two files have one of `setting_hashes`.
+release::MergeBase base_from_settings(
+    const std::string& setting_hashes, const std::string& edited, const std::string& generated
+);
 
 /// What is known about a project whose job file has no hashes.
 struct ProjectChanges {

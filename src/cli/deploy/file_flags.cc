@@ -1,8 +1,10 @@
 #include "cli/deploy/file_flags.h"
 
+#include "base/shell_quote.h"
 #include "base/strings.h"
 #include "cli/result.h"
 #include "detect/application.h"
+#include "release/environments.h"
 
 #include <algorithm>
 #include <array>
@@ -43,9 +45,12 @@ void add_settings_of_services(Doc services, FileSettings& to) {
     }
 }
 
-FileSettings settings_of_file(Doc job) {
+FileSettings settings_of_file(Doc job, const std::string& environment) {
     FileSettings out;
     out.emplace("name", job["ID"].text());
+    if (!environment.empty()) {
+        out.emplace("name", release::split_environment_job(job["ID"].text()).project);
+    }
     for (const Doc schedule : job["Periodic"]["Specs"].list()) {
         out.emplace("schedule", schedule.text());
     }
@@ -138,9 +143,13 @@ std::vector<std::string> given_file_flags(const Context& context) {
 }
 
 Result<void> check_file_flags(
-    const Context& context, const JobFile& file, Doc job, std::string_view dockerfile
+    const Context& context,
+    const JobFile& file,
+    Doc job,
+    std::string_view dockerfile,
+    const std::string& environment
 ) {
-    const FileSettings settings = settings_of_file(job);
+    const FileSettings settings = settings_of_file(job, environment);
     for (const auto& [name, keys] : kJobFileFlags) {
         const std::string flag = name;
         if (!context.flags().given(flag)) {
@@ -151,6 +160,17 @@ Result<void> check_file_flags(
                                          : settings.contains({flag, value});
             })) {
             continue;
+        }
+        if (flag == "name") {
+            return failure(
+                "-name differs from the job file {0}, whose job is {1}, so nothing was changed.\n"
+                "For a lasting copy of the project: {2} deploy -environment NAME\n"
+                "For a separate job: {2} deploy -file {3}.nomad.hcl -name {3}",
+                file.name,
+                job["ID"].text(),
+                context.program(),
+                shell_word(context.text("name"))
+            );
         }
         if (keys.front() == nullptr || (flag == "release" && settings.contains({flag, ""}))) {
             return failure(
@@ -176,11 +196,12 @@ Result<void> check_file_flags(
     return {};
 }
 
-void warn_of_procfile_changes(
-    const Context& context, const JobFile& file, Doc job, const detect::SourceTree& tree
+std::vector<std::string> procfile_warnings(
+    const JobFile& file, Doc job, const detect::SourceTree& tree
 ) {
+    std::vector<std::string> out;
     if (!file.text.contains("nomad-lite deploy") || !job["Periodic"].is_null()) {
-        return;
+        return out;
     }
     const std::string dockerfile = tree.text(detect::dockerfile_in(tree));
     for (const auto& [name, command] : detect::read_procfile(tree).value_or(StringMap())) {
@@ -190,7 +211,7 @@ void warn_of_procfile_changes(
             (name == "web" && !dockerfile.empty() && !dockerfile.contains("nomad-lite deploy"));
         if (!is_unused && command != job["Meta"][detect::kReleaseMeta].text() &&
             !runs_command(job, dockerfile, command)) {
-            context.ui().warn(fmt::format(
+            out.push_back(fmt::format(
                 "The Procfile's {} command is ignored, because an edited file is not regenerated: "
                 "add it to {}.",
                 name,
@@ -198,6 +219,7 @@ void warn_of_procfile_changes(
             ));
         }
     }
+    return out;
 }
 
 }  // namespace nl::cli

@@ -17,12 +17,17 @@ std::vector<std::string> given_file_flags(const Context& context);
 /// are accepted so that the original command can be repeated. `job` is the parsed file, and
 /// `dockerfile` is the Dockerfile's text.
 Result<void> check_file_flags(
-    const Context& context, const JobFile& file, Doc job, std::string_view dockerfile
+    const Context& context,
+    const JobFile& file,
+    Doc job,
+    std::string_view dockerfile,
+    const std::string& environment
 );
 
-/// Warns of commands in the Procfile that an existing, generated job file does not run.
-void warn_of_procfile_changes(
-    const Context& context, const JobFile& file, Doc job, const detect::SourceTree& tree
+/// Returns a warning for each command in the Procfile that an existing, generated job file does not
+/// run.
+std::vector<std::string> procfile_warnings(
+    const JobFile& file, Doc job, const detect::SourceTree& tree
 );
 
 }  // namespace nl::cli

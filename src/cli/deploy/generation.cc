@@ -14,7 +14,9 @@
 #include "expr/capture_adapter.h"
 #include "expr/cron.h"
 #include "io/files.h"
+#include "release/environments.h"
 #include "release/generated_files.h"
+#include "release/job_file_merge.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -134,6 +136,9 @@ Result<detect::DeployOptions> read_deploy_options(
     out.compose = given("compose") ? context.on("compose") : out.compose;
     out.spread = given("spread") ? context.on("spread") : out.spread;
     read_compose_flags(context, directory, out);
+    if (given("name") && !out.environment.empty()) {
+        out.name = release::split_environment_job(out.name).project;
+    }
     if (given("name") && out.name != detect::as_label(out.name)) {
         return failure(
             "-name must be at most 63 lower-case letters, digits and dashes, such as \"{}\"",
@@ -143,6 +148,9 @@ Result<detect::DeployOptions> read_deploy_options(
     if (out.name.empty()) {
         out.name = detect::as_label(std::filesystem::path(directory).filename().string());
         out.name = out.name.empty() ? "app" : out.name;
+    }
+    if (release::split_environment_job(out.name).environment != out.environment) {
+        out.name = release::environment_job(out.name, out.environment);
     }
     NL_TRY_VOID(read_repeated_flags(context, out));
     if (out.port.value_or(0) < 0 || out.port.value_or(0) > kHighestPort) {
@@ -170,7 +178,7 @@ void add_dockerfile_options(
     const Context& context, const detect::SourceTree& tree, detect::DeployOptions& options
 ) {
     const auto record = detect::read_generation_record(tree.text("Dockerfile"));
-    if (!record || record->is_edited || record->options.name != options.name) {
+    if (!record || record->is_edited || record->options.name != detect::project_name_of(options)) {
         return;
     }
     if (!context.flags().given("command") && options.command.empty() &&
@@ -191,7 +199,7 @@ Result<void> import_compose_project(
     if (out.options.balancer_ports.empty()) {
         NL_TRY(out.options.balancer_ports, unless_printing(context, balancer_ports(api)));
     }
-    ComposeProject& project = out.imported.emplace();
+    ComposeProject& project = out.imported ? *out.imported : out.imported.emplace();
     auto converted = convert_compose_project(
         context, api, directory, out.is_new ? "" : out.file.text, out.options, project
     );
@@ -247,13 +255,79 @@ Result<void> render_job_file(GeneratedProject& project) {
         project.imported ? project.imported->result.job
                          : detect::job_file_text(project.application, project.options)
     );
-    project.file.text = detect::with_generation_record(job + project.comment, project.options);
+    project.options.merge_hashes = release::hash_job_file(job);
+    project.file.text = release::with_protection(
+        detect::with_generation_record(job + project.comment, project.options), project.protection
+    );
     return {};
 }
 
-Result<void> rewrite_job_file(GeneratedProject& project) {
+/// A preview's flags and findings must not reach production through its file.
+bool keeps_job_file(const Context& context) {
+    return context.flags().given("preview");
+}
+
+Result<void> rewrite_job_file(const Context& context, GeneratedProject& project) {
     NL_TRY_VOID(render_job_file(project));
-    return io::write_file_atomic(project.path, project.file.text, kProjectFileMode);
+    return keeps_job_file(context)
+               ? Result<void>()
+               : io::write_file_atomic(project.path, project.file.text, kProjectFileMode);
+}
+
+std::string project_comment_in(const std::string& text) {
+    return expr::first_capture(strings::replace_all(text, "\r", ""), "^(# Project .*\n)");
+}
+
+/// Returns the name that production gets, or would get, if it has no job file.
+std::string default_project_name(const Context& context, const std::string& directory) {
+    const detect::SourceTree tree = source_tree_of(directory);
+    const std::string file = detect::compose_file_in(tree);
+    const std::string own = detect::as_label(std::filesystem::path(directory).filename().string());
+    if (file.empty() || (context.flags().given("compose") && !context.on("compose"))) {
+        return own.empty() ? "app" : own;
+    }
+    const auto converted = import_for_deploy(context, directory, {});
+    return converted
+               ? converted->name
+               : detect::first_nonempty({tree.find(file, R"(^name:\s*["']?([\w-]+))"), own, "app"});
+}
+
+/// Starts a new environment from production's job file, or from the one that it was deployed with.
+Result<void> start_from_production(
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const ProjectSelection& selection,
+    GeneratedProject& out
+) {
+    const std::string project =
+        selection.project.empty() ? default_project_name(context, directory) : selection.project;
+    const std::string job = release::environment_job(project, selection.environment);
+    std::string text = source_tree_of("").text(selection.production_path);
+    if (selection.production_path.empty()) {
+        NL_TRY(const Value registered, unless_printing(context, api.find({"job", project})));
+        NL_TRY(text, registered_source(api, registered));
+    }
+    const auto record = detect::read_generation_record(text);
+    if (!record && !selection.production_path.empty()) {
+        return failure(
+            "deploy did not generate {0}, so it cannot generate that of an environment: copy it to "
+            "{1}{2}, name its job {1}, and give it its own host names, ports and volumes",
+            std::filesystem::path(selection.production_path).filename().string(),
+            job,
+            kJobFileSuffix
+        );
+    }
+    if (record) {
+        out.options = release::options_for_environment(record->options);
+        out.options.known_kind = record->options.known_kind;
+    }
+    if (!selection.production_path.empty()) {
+        out.comment = project_comment_in(text);
+    }
+    out.options.name = job;
+    out.options.environment = selection.environment;
+    return {};
 }
 
 bool differs_from_file(const std::string& text, const std::string& path) {
@@ -276,13 +350,19 @@ std::string dispensable_input(
 }  // namespace
 
 Result<GeneratedProject> generate_project(
-    const Context& context, Api& api, const std::string& directory, const std::string& path
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const ProjectSelection& selection
 ) {
     GeneratedProject out;
     detect::DeployOptions& options = out.options;
-    NL_TRY(
-        options, read_deploy_options(context, directory, {.has_image = is_image_given(context)})
-    );
+    if (!selection.environment.empty()) {
+        NL_TRY_VOID(start_from_production(context, api, directory, selection, out));
+    }
+    const bool has_known_kind = !std::exchange(options.known_kind, "").empty();
+    options.has_image = options.has_image || is_image_given(context);
+    NL_TRY(options, read_deploy_options(context, directory, options));
     add_dockerfile_options(context, source_tree_of(directory), options);
     // A mistake in the directory is reported even without a cluster.
     NL_TRY_VOID(detect::detect_application(source_tree_of(directory), options));
@@ -290,15 +370,24 @@ Result<GeneratedProject> generate_project(
         // The cluster's settings are read only once, so fail now rather than omit them.
         NL_TRY_VOID_OR(api.get({"status", "leader"}), "cannot reach the cluster");
     }
-    NL_TRY(out.final_warning, choose_compose_or_dockerfile(context, api, directory, options));
+    if (!has_known_kind) {
+        NL_TRY(out.final_warning, choose_compose_or_dockerfile(context, api, directory, options));
+    }
     NL_TRY(options.domain, unless_printing(context, publishing_domain(api)));
     NL_TRY(
         options.has_private_network, unless_printing(context, has_private_network(context, api))
     );
     NL_TRY_VOID(detect_project(context, api, directory, out));
-    NL_TRY(out.comment, project_comment(context, api, directory, options.name));
-    out.path =
-        path.empty() ? fmt::format("{}/{}{}", directory, options.name, kJobFileSuffix) : path;
+    if (out.comment.empty()) {
+        NL_TRY(out.comment, project_comment(context, api, directory, options.name));
+    }
+    NL_TRY(
+        const Value registered, unless_printing(context, api.find_if_allowed({"job", options.name}))
+    );
+    out.protection = release::protection_of(registered);
+    out.path = selection.path.empty()
+                   ? fmt::format("{}/{}{}", directory, options.name, kJobFileSuffix)
+                   : selection.path;
     out.file.name = std::filesystem::path(out.path).filename();
     NL_TRY_VOID(render_job_file(out));
     return out;
@@ -317,18 +406,14 @@ Result<std::optional<GeneratedProject>> regenerate_project(
     }
     const detect::DeployOptions& earlier = record->options;
     GeneratedProject out{
-        .path = path,
-        .file = file,
-        .comment =
-            expr::first_capture(strings::replace_all(file.text, "\r", ""), "^(# Project .*\n)"),
-        .is_new = false
+        .path = path, .file = file, .comment = project_comment_in(file.text), .is_new = false
     };
     NL_TRY(out.options, read_deploy_options(context, directory, earlier));
     const release::RegenerationFacts facts{
         .file = file.name,
         .recorded = earlier,
         .wanted = out.options,
-        .skips_build = context.on("no-build"),
+        .skips_build = reuses_images(context),
         .is_image_given = is_image_given(context)
     };
     if (!release::needs_detection(facts)) {
@@ -358,7 +443,31 @@ Result<std::optional<GeneratedProject>> regenerate_project(
     return out;
 }
 
-Result<std::optional<ComposeProject>> convert_edited_project(
+Result<std::optional<GeneratedProject>> generate_without_edits(
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const JobFile& file,
+    const std::string& job
+) {
+    const auto record = detect::read_generation_record(file.text);
+    if (!record || !record->is_edited) {
+        return std::nullopt;
+    }
+    GeneratedProject out{.file = file, .comment = project_comment_in(file.text), .is_new = false};
+    NL_TRY(out.options, read_deploy_options(context, directory, record->options));
+    out.options.name = record->options.name;
+    out.imported =
+        record->options.compose ? std::optional(ComposeProject{.job = job}) : std::nullopt;
+    NL_TRY_VOID(detect_project(context, api, directory, out));
+    if (out.options.known_kind != record->options.known_kind) {
+        return std::nullopt;
+    }
+    NL_TRY_VOID(render_job_file(out));
+    return out;
+}
+
+Result<std::optional<EditedProject>> convert_edited_project(
     const Context& context,
     Api& api,
     const std::string& directory,
@@ -394,14 +503,14 @@ Result<std::optional<ComposeProject>> convert_edited_project(
         base.setting_hashes = project.stored.accepted_settings.substr(prefix.size());
     }
     project.used.accepted_settings = prefix + options.setting_hashes;
-    NL_TRY_VOID(check_edited_job_file(
+    Result<void> is_current = check_edited_job_file(
         file,
         base,
         project.result.job,
         {.has_changed_files = options.compose_checksum != earlier.compose_checksum,
          .has_variable_images = expr::contains_match(sources, R"(\bimage:[^,\n]*\$)")}
-    ));
-    return project;
+    );
+    return EditedProject{std::move(project), std::move(is_current)};
 }
 
 Result<void> complete_project(
@@ -418,7 +527,8 @@ Result<void> complete_project(
     NL_TRY_VOID(complete_compose_project(
         context, api, directory, image_volumes, project.options, *project.imported
     ));
-    return project.imported->result.job == first ? Result<void>() : rewrite_job_file(project);
+    return project.imported->result.job == first ? Result<void>()
+                                                 : rewrite_job_file(context, project);
 }
 
 std::string given_compose_flag(const Context& context) {
@@ -435,7 +545,7 @@ Result<void> update_dockerfile(
 ) {
     const auto record = detect::read_generation_record(file.text);
     const detect::SourceTree tree = source_tree_of(directory);
-    if (!record || !record->is_edited || !tree.has("Dockerfile") || context.on("no-build") ||
+    if (!record || !record->is_edited || !tree.has("Dockerfile") || reuses_images(context) ||
         is_image_given(context)) {
         return {};
     }
@@ -466,7 +576,7 @@ Result<void> write_project(
          {std::pair(directory + "/Dockerfile", &application.dockerfile),
           std::pair(directory + "/.dockerignore", &application.dockerignore),
           std::pair(project.path, &project.file.text)}) {
-        if (differs_from_file(*text, path)) {
+        if (differs_from_file(*text, path) && (path != project.path || !keeps_job_file(context))) {
             NL_TRY_VOID(io::write_file_atomic(path, *text, kProjectFileMode));
             names.emplace_back(std::filesystem::path(path).filename());
         }
@@ -479,7 +589,8 @@ Result<void> write_project(
                                     ? " The Dockerfile is a starter, so check it."
                                     : "";
     const std::string written =
-        !project.is_new ? fmt::format("Updated {}.", list)
+        names.empty()     ? "A preview writes no job file."
+        : !project.is_new ? fmt::format("Updated {}.", list)
         : is_git_push(context)
             ? "To change its settings, commit a job file from nomad-lite deploy -output."
         : names.size() == 1
@@ -495,6 +606,18 @@ Result<void> write_project(
             starter
         )
     );
+    if (!project.protection.empty() && detect::read_generation_record(project.file.text)
+                                           .value_or(detect::GenerationRecord())
+                                           .is_edited) {
+        print_progress(
+            context,
+            fmt::format(
+                "The site keeps the password and address filter that it has now. To remove them, "
+                "delete basic_auth and allow_ips from {}.",
+                project.file.name
+            )
+        );
+    }
     return {};
 }
 
@@ -523,7 +646,7 @@ Result<void> adopt_image_settings(
             "The base image exposes port {}, so {} now uses it.", image.port, project.file.name
         )
     );
-    return rewrite_job_file(project);
+    return rewrite_job_file(context, project);
 }
 
 Result<void> check_only_the_port(const Context& context, GeneratedProject& project) {
@@ -534,7 +657,7 @@ Result<void> check_only_the_port(const Context& context, GeneratedProject& proje
         "An HTTP check of a path such as /healthz would also notice a broken version.",
         project.file.name
     ));
-    return rewrite_job_file(project);
+    return rewrite_job_file(context, project);
 }
 
 }  // namespace nl::cli

@@ -5,8 +5,10 @@
 #include "cli/context.h"
 #include "cli/deploy/compose_project.h"
 #include "cli/deploy/deploy_output.h"
+#include "cli/deploy/project_selection.h"
 #include "detect/application.h"
 #include "detect/dockerfile.h"
+#include "release/protection.h"
 
 #include <optional>
 #include <string>
@@ -27,11 +29,16 @@ struct GeneratedProject {
     bool is_changed{true};
     /// The command prints this last, unless it is empty.
     std::string final_warning{};
+    /// What a new job file takes over from the registered job. It counts as an edit.
+    release::Protection protection{};
 };
 
-/// Generates the files without writing them. `path` is empty unless -file is set.
+/// Generates the files without writing them.
 Result<GeneratedProject> generate_project(
-    const Context& context, Api& api, const std::string& directory, const std::string& path
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const ProjectSelection& selection
 );
 /// Does the same for an existing job file. Returns nullopt if that file is to be used as it is.
 Result<std::optional<GeneratedProject>> regenerate_project(
@@ -41,10 +48,24 @@ Result<std::optional<GeneratedProject>> regenerate_project(
     const std::string& path,
     const JobFile& file
 );
+/// Generates the files as if the user had not edited `file`, whose job is `job`. Returns nullopt if
+/// `deploy` did not generate that file, or the directory is now another kind of application.
+Result<std::optional<GeneratedProject>> generate_without_edits(
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const JobFile& file,
+    const std::string& job
+);
+
+struct EditedProject {
+    ComposeProject project{};
+    /// Fails if the file lacks a change of the project.
+    Result<void> is_current{};
+};
 /// Converts the compose project from which the edited `file` was generated, for its builds and
-/// values. Fails if the file lacks a change of the project. Returns nullopt if there is no such
-/// project. `job` is the job's name in the file.
-Result<std::optional<ComposeProject>> convert_edited_project(
+/// values. Returns nullopt if there is no such project. `job` is the job's name in the file.
+Result<std::optional<EditedProject>> convert_edited_project(
     const Context& context,
     Api& api,
     const std::string& directory,

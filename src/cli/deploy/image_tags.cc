@@ -367,6 +367,28 @@ Result<void> check_released_images_exist(
     );
 }
 
+void copy_image_pin(Doc from, Value& to) {
+    Value::Map labels = driver_map_option(to, "labels");
+    const bool had_id = labels.erase(drivers::kImageIdLabel) > 0;
+    const Value::Map& pinned = driver_map_option(from, "labels");
+    const auto id = pinned.find(drivers::kImageIdLabel);
+    if (id != pinned.end()) {
+        labels.insert(*id);
+    }
+    if (had_id || id != pinned.end()) {
+        member_object(to, "Config")["labels"] = Value::List(1, Value(std::move(labels)));
+    }
+    member_object(to, "Config")["image"] = from["Config"]["image"].text();
+    const auto is_pin = [](Doc one) {
+        return one["LTarget"].text() == kNodeNameAttribute &&
+               one["Operand"].text() == kOneOfOperand;
+    };
+    Value::List constraints = Doc(to)["Constraints"].list();
+    std::erase_if(constraints, is_pin);
+    std::ranges::copy_if(from["Constraints"].list(), std::back_inserter(constraints), is_pin);
+    (*to.as_map())["Constraints"] = std::move(constraints);
+}
+
 void pin_images(Value& job, const ImagePins& images) {
     for (Value* task : mutable_tasks(job)) {
         const auto found = images.find(resolvable_image(*task));

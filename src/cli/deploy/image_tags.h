@@ -18,6 +18,8 @@ Result<ImagePins> resolve_images(
     const Context& context, Api& api, const std::string& id, Doc job, Doc registered
 );
 void pin_images(Value& job, const ImagePins& images);
+/// Gives the task `to` the image of the task `from`, with its pin.
+void copy_image_pin(Doc from, Value& to);
 
 /// Fails if a revert from the job's `current` version to `target` needs a pinned image that the
 /// nodes no longer have and cannot pull. A node that cannot be asked may have it.

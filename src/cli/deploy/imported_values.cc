@@ -5,9 +5,13 @@
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/provenance.h"
 #include "cli/deploy/secrets.h"
+#include "cli/var/var.h"
 #include "compose/env_secrets.h"
 #include "io/files.h"
+#include "model/deploy_marks.h"
+#include "model/version_values.h"
 #include "release/job_outline.h"
+#include "release/version_values.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -16,9 +20,7 @@
 namespace nl::cli {
 namespace {
 
-/// The key of a task's `meta` that changes with the values that `deploy` imports for it. It has the
-/// variable's index, and the names of the replaced items.
-constexpr const char* kValuesMeta = "deploy_values";
+using model::kValuesMeta;
 
 void print_import_report(
     const Context& context, const std::string& job, const ValueImport& report
@@ -30,6 +32,14 @@ void print_import_report(
                 "Stored {} in the variable nomad/jobs/{}.", fmt::join(report.stored, ", "), job
             )
         );
+    }
+    if (!report.inherited.empty()) {
+        context.warn_last(fmt::format(
+            "This new job gets {0} from var set, perhaps from an earlier job of its name, and not "
+            "from the project. To review the values: nomad-lite var get nomad/jobs/{1}",
+            fmt::join(report.inherited, ", "),
+            job
+        ));
     }
     for (const std::string& name : report.kept) {
         context.warn_last(fmt::format(
@@ -43,6 +53,33 @@ void print_import_report(
     for (const std::string& warning : release::outdated_item_warnings(job, report.after)) {
         context.warn_last(warning);
     }
+}
+
+/// Returns the names in the marks of the versions after `target`, which has no value set.
+std::set<std::string> values_marked_since(const Value::List& versions, Doc target) {
+    const auto marks_of = [](Doc one) {
+        StringMap out;
+        for (const Doc task : tasks_of_job(one)) {
+            out[task["Name"].text()] = task["Meta"][kValuesMeta].text();
+        }
+        return out;
+    };
+    StringMap old_marks = marks_of(target);
+    std::set<std::string> names;
+    for (const Doc newer : versions) {
+        if (newer["Version"].integer() <= target["Version"].integer()) {
+            break;
+        }
+        for (const auto& [task, mark] : marks_of(newer)) {
+            if (!mark.empty() && mark != old_marks[task]) {
+                const auto words = strings::split(mark, " ");
+                for (const std::string_view name : words | std::views::drop(1)) {
+                    names.emplace(name);
+                }
+            }
+        }
+    }
+    return names;
 }
 
 }  // namespace
@@ -74,15 +111,25 @@ Result<ValueImport> import_values(
     Api& api,
     const std::string& job,
     const LocalValues& local,
-    bool is_new_job
+    Doc registered
 ) {
+    NL_TRY(
+        const Value support,
+        registered.is_null() ? Value() : api.find_if_allowed({"job", job, "value-changes"})
+    );
     Result<release::ValuePlan> plan;
+    bool is_staged = false;
     const auto index = update_variable(api, "nomad/jobs/" + job, [&](const StringMap& items) {
-        plan = release::plan_values(job, items, local, is_new_job);
-        return plan ? plan->after : items;
+        plan = release::plan_values(job, items, local, registered.is_null());
+        is_staged = Doc(support)["Supported"].flag() && release::has_import_record(items);
+        return !plan ? items : is_staged ? release::items_before_release(*plan) : plan->after;
     });
     NL_TRY_VOID(plan);
-    const ValueImport out{std::move(*plan), index.value_or(0)};
+    const ValueImport out{
+        std::move(*plan),
+        std::max(index.value_or(0), registered["JobModifyIndex"].integer()),
+        is_staged
+    };
     // A token that may only read the variable can deploy as long as no value changes.
     if (!index && (out.after.empty() || !out.stored.empty())) {
         return std::unexpected(index.error());
@@ -98,8 +145,10 @@ void mark_changed_values(Value& job, const ValueImport& values, Doc registered) 
             return one["Name"].text();
         });
         std::string mark = same == earlier.end() ? "" : (*same)["Meta"][kValuesMeta].text();
-        const std::set<std::string> items = release::variable_use_of_task(*task).items;
-        if (std::ranges::find_first_of(items, values.replaced) != items.end()) {
+        const release::VariableUse use = release::variable_use_of_task(*task);
+        const bool reads_all = use.reads_optional_variable && !use.quotes_values;
+        if ((reads_all && !values.replaced.empty()) ||
+            std::ranges::find_first_of(use.items, values.replaced) != use.items.end()) {
             mark = fmt::format("{} {}", values.index, fmt::join(values.replaced, " "));
         }
         if (!mark.empty()) {
@@ -112,6 +161,15 @@ void undo_value_import(
     const Context& context, Api& api, const std::string& job, const ValueImport& values
 ) {
     if (values.replaced.empty()) {
+        return;
+    }
+    if (values.is_staged) {
+        print_progress(
+            context,
+            fmt::format(
+                "The previous version keeps its value of {}.", fmt::join(values.replaced, ", ")
+            )
+        );
         return;
     }
     const auto restore = [&](StringMap items) {
@@ -144,44 +202,69 @@ void undo_value_import(
     );
 }
 
-void warn_of_newer_values(
-    const Context& context, Api& api, const std::string& job, std::int64_t version
+bool has_value_set(Doc version) {
+    return !version["Meta"][model::kValueSetMeta].is_null();
+}
+
+void settle_values(Api& api, const std::string& job) {
+    const std::string path = "nomad/jobs/" + job;
+    const Value current = api.get_for_display({"job", job});
+    const Value shown = has_value_set(current) ? api.get_for_display(variable_path(path)) : Value();
+    if (shown.is_null() ||
+        Doc(shown)["ModifyIndex"].integer() > Doc(current)["JobModifyIndex"].integer()) {
+        return;
+    }
+    // A concurrent writer has read the same values, and so stores them too.
+    static_cast<void>(api.put(
+        variable_path(path),
+        {{"cas", Doc(shown)["ModifyIndex"].integer_text()}},
+        Value::Map{{"Path", path}, {"Items", Doc(shown)["Items"].value()}}
+    ));
+}
+
+Result<std::string> announce_value_changes(
+    const Context& context, Api& api, Doc history, std::int64_t version, bool restores
 ) {
-    const Value history = api.get_for_display({"job", job, "versions"});
-    const Value::List& versions = Doc(history)["Versions"].list();
-    const auto marks_of = [](Doc one) {
-        StringMap out;
-        for (const Doc task : tasks_of_job(one)) {
-            out[task["Name"].text()] = task["Meta"][kValuesMeta].text();
-        }
-        return out;
-    };
+    const Value::List& versions = history["Versions"].list();
     const auto target =
         std::ranges::find(versions, version, [](Doc one) { return one["Version"].integer(); });
     if (target == versions.end()) {
-        return;
+        return "";
     }
-    StringMap old_marks = marks_of(*target);
-    std::set<std::string> names;
-    for (auto newer = versions.begin(); newer != target; ++newer) {
-        for (const auto& [task, mark] : marks_of(*newer)) {
-            if (!mark.empty() && mark != old_marks[task]) {
-                const auto words = strings::split(mark, " ");
-                for (const std::string_view name : words | std::views::drop(1)) {
-                    names.emplace(name);
-                }
-            }
-        }
+    const std::string job = Doc(*target)["ID"].text();
+    NL_TRY(
+        const Value changes,
+        has_value_set(*target)
+            ? api.find_if_allowed(
+                  {"job", job, "value-changes"}, {{"version", std::to_string(version)}}
+              )
+            : Value()
+    );
+    const bool has_values = Doc(changes)["HasValues"].flag();
+    std::set<std::string> names =
+        has_values ? std::set<std::string>() : values_marked_since(versions, *target);
+    for (const Doc name : Doc(changes)["Changed"].list()) {
+        names.insert(name.text());
     }
-    if (!names.empty()) {
-        context.warn_last(fmt::format(
-            "The values of {} that were deployed after version {} stay. To change one: nomad-lite "
-            "var set nomad/jobs/{} NAME=VALUE",
+    if (names.empty()) {
+        return "";
+    }
+    if (has_values && restores) {
+        context.ui().warn(fmt::format(
+            "The values of {} return to those of version {}. A rollback with -keep-values keeps "
+            "the current ones.",
             fmt::join(names, ", "),
-            version,
-            job
+            version
         ));
+        return "";
     }
+    return fmt::format(
+        "The values of {} that were deployed after version {} stay. To change one: nomad-lite var "
+        "set nomad/jobs/{} NAME=VALUE",
+        fmt::join(names, ", "),
+        version,
+        job
+    );
 }
 
 }  // namespace nl::cli

@@ -15,8 +15,10 @@ namespace nl::cli {
 using release::LocalValues;
 
 struct ValueImport : release::ValuePlan {
-    /// The variable's index after the import.
+    /// An index that no earlier import of the job has had.
     std::int64_t index{};
+    /// True if the new values are not in the variable yet, so that only the new version gets them.
+    bool is_staged{};
 };
 
 /// Returns the values of those `secrets` that are among `read_items`. A missing file has none.
@@ -26,25 +28,33 @@ Result<StringMap> read_local_values(
     const std::set<std::string>& read_items
 );
 
-/// `is_new_job` is true if no version of the job is registered.
+/// Stores the values, or stages them if the servers keep each version's. `registered` may be null.
+/// The version must then be registered with ValuePlan::after.
 Result<ValueImport> import_values(
     const Context& context,
     Api& api,
     const std::string& job,
     const LocalValues& local,
-    bool is_new_job
+    Doc registered
 );
 /// Marks the tasks that read a replaced item, so that the deployment restarts and checks them.
 /// Other tasks keep their marks from `registered`.
 void mark_changed_values(Value& job, const ValueImport& values, Doc registered);
-/// Gives the previous version its values back after a failed deployment.
+/// Gives the previous version its values back after a failed deployment, unless it still has them.
 void undo_value_import(
     const Context& context, Api& api, const std::string& job, const ValueImport& values
 );
 
-/// Warns of the imported values that have changed since `version`, which a rollback leaves.
-void warn_of_newer_values(
-    const Context& context, Api& api, const std::string& job, std::int64_t version
+bool has_value_set(Doc version);
+/// Writes the current version's values to the job's variable, which outlives the job. Call it only
+/// while no version without a value set runs. A failure is harmless while the job exists.
+void settle_values(Api& api, const std::string& job);
+
+/// Call it before a revert to `version`. It names the values that a revert which `restores` them
+/// will change, and returns a warning that names those which stay; empty if none do. `history` is
+/// the list of the job's versions, or null.
+Result<std::string> announce_value_changes(
+    const Context& context, Api& api, Doc history, std::int64_t version, bool restores
 );
 
 }  // namespace nl::cli

@@ -9,6 +9,7 @@
 #include "drivers/artifacts/extract.h"
 #include "expr/capture_adapter.h"
 #include "io/files.h"
+#include "release/environments.h"
 #include "release/job_outline.h"
 
 #include <algorithm>
@@ -99,9 +100,12 @@ Result<agent::ManifestResponse> repack_site(
 
 /// Returns the builder's flags for the arguments in .env files and in the job file.
 Result<std::vector<std::string>> stored_build_flags(
-    const detect::SourceTree& tree, const std::string& dockerfile, Doc job
+    const detect::SourceTree& tree,
+    const std::string& dockerfile,
+    Doc job,
+    const std::string& environment
 ) {
-    NL_TRY(StringMap arguments, detect::public_build_variables(tree));
+    NL_TRY(StringMap arguments, detect::public_build_variables(tree, environment));
     const std::string text = tree.text(dockerfile);
     std::erase_if(arguments, [&](const auto& entry) {
         return !text.contains("ARG " + entry.first + "\n");
@@ -120,12 +124,10 @@ Result<std::vector<std::string>> stored_build_flags(
 
 /// Returns the build for an image variable, with absolute paths.
 Result<compose::Build> build_for(
-    const Context& context,
-    const std::string& directory,
-    const std::string& variable,
-    Doc job,
-    const compose::Import* converted
+    const Context& context, const ImageSources& sources, const std::string& variable
 ) {
+    const std::string& directory = sources.directory;
+    const Doc job = sources.job;
     const detect::SourceTree tree = source_tree_of(directory);
     if (const std::string dockerfile = dockerfile_of(context, tree, job);
         variable == "image" && !dockerfile.empty() && !context.on("compose")) {
@@ -134,7 +136,10 @@ Result<compose::Build> build_for(
                 "cannot build the image: {} does not exist in the directory", dockerfile
             );
         }
-        NL_TRY(std::vector<std::string> flags, stored_build_flags(tree, dockerfile, job));
+        NL_TRY(
+            std::vector<std::string> flags,
+            stored_build_flags(tree, dockerfile, job, sources.environment)
+        );
         return compose::Build{
             .context = directory,
             .dockerfile =
@@ -143,10 +148,12 @@ Result<compose::Build> build_for(
         };
     }
     std::vector<compose::Build> builds;
-    if (converted != nullptr) {
-        builds = converted->builds;
+    if (sources.project != nullptr) {
+        builds = sources.project->builds;
     } else if (!detect::compose_file_in(tree).empty()) {
-        NL_TRY(compose::Import project, import_for_deploy(context, directory, {}));
+        NL_TRY(
+            compose::Import project, import_for_deploy(context, directory, {}, sources.environment)
+        );
         builds = std::move(project.builds);
     }
     for (compose::Build& build : builds) {
@@ -241,13 +248,18 @@ StringMap image_placeholders(const JobFile& file) {
 }
 
 Result<compose::Import> import_for_deploy(
-    const Context& context, const std::string& directory, compose::Request request
+    const Context& context,
+    const std::string& directory,
+    compose::Request request,
+    const std::string& environment
 ) {
     const ScopedWorkingDirectory working(directory);
     if (!request.deploy) {
         request.deploy.emplace();
     }
-    return compose::import_project(request, compose_world(context.env()));
+    compose::World world = compose_world(context.env());
+    world.environment = environment;
+    return compose::import_project(request, world);
 }
 
 std::string dockerfile_of(const Context& context, const detect::SourceTree& tree, Doc job) {
@@ -360,15 +372,32 @@ Result<detect::DockerfileInfo> inspect_image(Api& api, const std::string& image)
     return out;
 }
 
+bool reuses_images(const Context& context) {
+    return context.on("no-build") || context.flags().given("from");
+}
+
+Result<std::string> build_arguments_of(
+    const Context& context, const ImageSources& sources, const std::string& variable
+) {
+    // Files that are uploaded as they are have no build.
+    NL_TRY(compose::Build build, or_empty_if_rejected(build_for(context, sources, variable)));
+    for (const std::string& argument : context.flags().list("build-arg")) {
+        const std::string value =
+            argument.contains('=') ? "" : "=" + context.env().variable(argument).value_or("");
+        build.flags.push_back(fmt::format("--build-arg={}{}", argument, value));
+    }
+    return release::describe_build_arguments(build.flags);
+}
+
 Result<StringMap> make_images(
     const Context& context,
     Api& api,
-    const std::string& directory,
+    const ImageSources& sources,
     const std::string& name,
-    Doc job,
-    const StringMap& placeholders,
-    const compose::Import* project
+    const StringMap& placeholders
 ) {
+    const std::string& directory = sources.directory;
+    const Doc job = sources.job;
     const agent::ImageClient client = image_client(api);
     StringMap out;
     for (const auto& [variable, placeholder] : placeholders) {
@@ -390,7 +419,7 @@ Result<StringMap> make_images(
                 manifest, send_local_image(context, context.text("local-image"), repository, client)
             );
         } else if (use->artifact.is_null() || is_built_site) {
-            NL_TRY(compose::Build build, build_for(context, directory, variable, job, project));
+            NL_TRY(compose::Build build, build_for(context, sources, variable));
             build.flags.insert(build.flags.end(), flags.begin(), flags.end());
             const ScopedWorkingDirectory working(build.flags.empty() ? "." : directory);
             NL_TRY(manifest, build_and_send(context, build, repository, client));
@@ -411,7 +440,9 @@ Result<StringMap> make_images(
     return out;
 }
 
-Result<StringMap> running_images(Doc running, Doc job, const StringMap& placeholders) {
+Result<StringMap> running_images(
+    Doc running, Doc job, const StringMap& placeholders, std::string_view flag
+) {
     const auto known = image_uses(running);
     StringMap out;
     for (const auto& [variable, placeholder] : placeholders) {
@@ -434,9 +465,10 @@ Result<StringMap> running_images(Doc running, Doc job, const StringMap& placehol
         const auto& found = of_task.empty() ? of_job : of_task;
         if (found.size() != 1) {
             return failure(
-                "-no-build reuses the running image, but task {} of {} has none yet; omit the flag",
+                "{} reuses the running image, but task {} of {} has none yet; omit the flag",
+                flag,
                 use->task["Name"].text(),
-                job["ID"].text()
+                running["ID"].text_or(job["ID"].text())
             );
         }
         out[variable] = *found.begin();

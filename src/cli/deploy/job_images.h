@@ -25,7 +25,10 @@ StringMap image_placeholders(const JobFile& file);
 
 /// Imports the directory's compose project with the settings that `deploy` uses.
 Result<compose::Import> import_for_deploy(
-    const Context& context, const std::string& directory, compose::Request request
+    const Context& context,
+    const std::string& directory,
+    compose::Request request,
+    const std::string& environment = ""
 );
 
 /// Returns the Dockerfile that -dockerfile, the job or the directory selects; empty if there is
@@ -46,18 +49,35 @@ Result<void> extract_image(
 /// Returns the port and the volumes of an uploaded image; neither if it has no such settings.
 Result<detect::DockerfileInfo> inspect_image(Api& api, const std::string& image);
 
-/// Builds the images, uploads them as `name` and returns the variables' values. `job` must have
-/// been parsed with `placeholders`. `project` is null unless the compose project is converted.
+/// Returns true if -no-build or -from reuses images that run already.
+bool reuses_images(const Context& context);
+
+struct ImageSources {
+    std::string directory{};
+    /// Must have been parsed with the placeholders of its images.
+    Doc job{};
+    /// Null unless the compose project is converted.
+    const compose::Import* project{};
+    std::string environment{};
+};
+
+/// Builds the images, uploads them as `name` and returns the variables' values.
 Result<StringMap> make_images(
     const Context& context,
     Api& api,
-    const std::string& directory,
+    const ImageSources& sources,
     const std::string& name,
-    Doc job,
-    const StringMap& placeholders,
-    const compose::Import* project
+    const StringMap& placeholders
 );
-/// Returns the images that the registered job `running` uses where `job` has placeholders.
-Result<StringMap> running_images(Doc running, Doc job, const StringMap& placeholders);
+/// Returns the record of the arguments (release/environments.h) with which make_images() would
+/// build the image of `variable`.
+Result<std::string> build_arguments_of(
+    const Context& context, const ImageSources& sources, const std::string& variable
+);
+/// Returns the images that the registered job `running` uses where `job` has placeholders. An
+/// error names `flag`.
+Result<StringMap> running_images(
+    Doc running, Doc job, const StringMap& placeholders, std::string_view flag
+);
 
 }  // namespace nl::cli

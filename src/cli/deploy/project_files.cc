@@ -168,6 +168,7 @@ private:
             const std::string file = directory_ + "/" + path;
             const bool is_taken = !rules_.ignores(path);
             if (name == ".git" || name.ends_with(kJobFileSuffix) ||
+                name.ends_with(std::string(kJobFileSuffix).append(kJobFileCopySuffix)) ||
                 (!is_taken && !rules_.has_exceptions())) {
                 continue;
             }

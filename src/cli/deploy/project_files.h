@@ -13,6 +13,8 @@
 namespace nl::cli {
 
 inline constexpr std::string_view kJobFileSuffix = ".nomad.hcl";
+/// Follows the name of an edited job file, for the copy from before a merge.
+inline constexpr std::string_view kJobFileCopySuffix = ".orig";
 
 class IgnoreRules {
 public:

@@ -1,6 +1,6 @@
 #include "cli/deploy/project_job_file.h"
 
-#include "cli/deploy/databases.h"
+#include "cli/deploy/compose_choice.h"
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/file_flags.h"
 #include "cli/deploy/job_images.h"
@@ -8,6 +8,7 @@
 #include "cli/deploy/provenance.h"
 #include "cli/deploy/secrets.h"
 #include "cli/text_file.h"
+#include "compose/reading/env_file.h"
 #include "detect/dockerfile.h"
 #include "detect/generated_file.h"
 #include "drivers/engine/options/create.h"
@@ -18,35 +19,6 @@
 #include <filesystem>
 
 namespace nl::cli {
-namespace {
-
-/// Returns the path of the job file; empty if the directory has none yet.
-Result<std::string> find_job_file(const Context& context, const std::string& directory) {
-    if (context.flags().given("file")) {
-        const std::string inside =
-            (std::filesystem::path(directory) / context.text("file")).string();
-        return io::exists(context.text("file")) ? context.text("file") : inside;
-    }
-    NL_TRY(const std::vector<std::string> names, job_files_in(directory));
-    if (names.size() > 1) {
-        return failure(
-            "the directory has several job files ({}): choose one with -file",
-            fmt::join(names, ", ")
-        );
-    }
-    return names.empty() ? "" : directory + "/" + names.front();
-}
-
-}  // namespace
-
-Result<std::vector<std::string>> job_files_in(const std::string& directory) {
-    NL_TRY(std::vector<std::string> names, io::list_directory(directory));
-    std::erase_if(names, [&](const std::string& name) {
-        return !name.ends_with(kJobFileSuffix) ||
-               is_database_job_file(io::read_user_text(directory + "/" + name).value_or(""));
-    });
-    return names;
-}
 
 ProjectJobFile::ProjectJobFile(Context& context, Api& api, std::string directory)
     : context_(context),
@@ -55,9 +27,10 @@ ProjectJobFile::ProjectJobFile(Context& context, Api& api, std::string directory
       tree_(source_tree_of(directory_)) {}
 
 Result<void> ProjectJobFile::load() {
-    NL_TRY(const std::string path, find_job_file(context_, directory_));
+    NL_TRY(selection_, select_project(context_, directory_));
+    const std::string& path = selection_.path;
     if (!io::exists(path)) {
-        NL_TRY(generated_, generate_project(context_, api_, directory_, path));
+        NL_TRY(generated_, generate_project(context_, api_, directory_, selection_));
         return {};
     }
     existing_.name = std::filesystem::path(path).filename();
@@ -67,15 +40,68 @@ Result<void> ProjectJobFile::load() {
         return {};
     }
     NL_TRY(const Value job, parse_draft());
-    return check_file_flags(context_, existing_, job, tree_.text("Dockerfile"));
-}
-
-Result<void> ProjectJobFile::load_edited_project(const std::string& job) {
-    if (generated_) {
+    const Result<void> matches = check_file_flags(
+        context_, existing_, job, tree_.text("Dockerfile"), selection_.environment
+    );
+    if (matches) {
         return {};
     }
-    NL_TRY(edited_, convert_edited_project(context_, api_, directory_, existing_, job));
-    if (const std::string flag = given_compose_flag(context_); !edited_ && !flag.empty()) {
+    NL_TRY_VOID(merge_project(job, matches));
+    // An edit may still contradict a flag.
+    NL_TRY(const Value merged, parse_draft());
+    const std::string dockerfile = merge_ ? merge_->dockerfile : "";
+    return check_file_flags(
+        context_,
+        existing_,
+        merged,
+        dockerfile.empty() ? tree_.text("Dockerfile") : dockerfile,
+        selection_.environment
+    );
+}
+
+Result<void> ProjectJobFile::merge_project(Doc draft, const Result<void>& problem) {
+    auto merged = merge_with_project(context_, api_, directory_, existing_, draft["ID"].text());
+    if (!merged && is_temporary(merged.error())) {
+        return std::unexpected(merged.error());
+    }
+    if (!merged || !*merged) {
+        return problem;
+    }
+    JobFileMerge& merge = **merged;
+    if (!merge.result.conflicts.empty() && !context_.on("keep-edits")) {
+        const std::string conflict = describe_conflicts(existing_.name, merge.result);
+        if (!problem) {
+            return failure("{}", conflict);
+        }
+        context_.ui().warn("The job file is deployed as it is, because " + conflict);
+        return {};
+    }
+    if (problem && merge.result.changes.empty() && merge.result.conflicts.empty()) {
+        return {};
+    }
+    existing_.text = merge.result.text;
+    if (const auto parsed = parse_draft(); !parsed) {
+        existing_.text = merge.original;
+        return problem;
+    }
+    edited_ = merge.project;
+    merge_ = std::move(merge);
+    return {};
+}
+
+Result<void> ProjectJobFile::load_edited_project(Doc draft) {
+    if (generated_ || merge_) {
+        return {};
+    }
+    NL_TRY(
+        auto edited,
+        convert_edited_project(context_, api_, directory_, existing_, draft["ID"].text())
+    );
+    if (edited) {
+        edited_ = std::move(edited->project);
+        return edited->is_current ? Result<void>() : merge_project(draft, edited->is_current);
+    }
+    if (const std::string flag = given_compose_flag(context_); !flag.empty()) {
         return failure(
             "-{} has no effect on {}, which deploy does not generate from a compose project: "
             "delete that file, or name a new one with -file",
@@ -83,10 +109,16 @@ Result<void> ProjectJobFile::load_edited_project(const std::string& job) {
             existing_.name
         );
     }
-    return {};
+    const bool is_behind = !procfile_warnings(existing_, draft, tree_).empty() ||
+                           (!is_image_given(context_) && !unmounted_volumes(draft).empty());
+    return is_behind && !may_be_compose_job_file(existing_.text) ? merge_project(draft, {})
+                                                                 : Result<void>();
 }
 
 Result<void> ProjectJobFile::write() const {
+    if (merge_) {
+        NL_TRY_VOID(write_merged_file(context_, selection_.path, *merge_));
+    }
     return generated_ ? write_project(context_, directory_, *generated_)
                       : update_dockerfile(context_, directory_, existing_);
 }
@@ -112,8 +144,11 @@ Result<Value> ProjectJobFile::parse(const StringMap& images) const {
         "cannot parse {}",
         file().name
     );
-    if (const std::string own = Doc(parsed.job)["Namespace"].text(); !own.empty()) {
-        api_.use_namespace(own);
+    if (!Doc(parsed.job)["Namespace"].text().empty()) {
+        const std::string chosen =
+            release::choose_target(command_facts(context_, api_, parsed.job)).namespace_;
+        (*parsed.job.as_map())["Namespace"] = chosen;
+        api_.use_namespace(chosen);
     }
     if (const std::string own = Doc(parsed.job)["Region"].text(); !own.empty()) {
         api_.use_region(own);
@@ -202,17 +237,41 @@ Result<void> ProjectJobFile::check_only_the_port() {
     return generated_ ? cli::check_only_the_port(context_, *generated_) : Result<void>();
 }
 
+Result<StringMap> ProjectJobFile::read_environment_file() const {
+    const std::string name = ".env." + selection_.environment;
+    const auto lookup = [this](std::string_view key) {
+        return context_.env().variable(std::string(key));
+    };
+    NL_TRY(
+        const auto entries,
+        compose::read_env_file(tree_.text(name), name, lookup, [](int, std::string_view) {})
+    );
+    StringMap out;
+    for (const compose::EnvEntry& entry : entries) {
+        if (!entry.value.value_or("").empty()) {
+            out[entry.name] = entry.value.value_or("");
+        }
+    }
+    return out;
+}
+
 Result<LocalValues> ProjectJobFile::local_values(const std::string& name, Doc job, bool is_new_job)
     const {
     const release::VariableUse use = release::variable_use_of_job(job.value());
+    const std::string& environment = selection_.environment;
+    if (!environment.empty() && !may_be_compose_job_file(file().text)) {
+        NL_TRY(StringMap items, read_environment_file());
+        return LocalValues{.items = std::move(items)};
+    }
     std::vector<compose::Secret> secrets;
     if (project() != nullptr) {
         secrets = project()->result.secrets;
     } else if (!has_generation_record() && use.quotes_values &&
                !detect::compose_file_in(tree_).empty()) {
         // The env files are missing in other checkouts, which use the stored values.
-        const auto converted = import_for_deploy(context_, directory_, {.name = name});
-        if (converted && (tree_.has(".env") || is_new_job)) {
+        const auto converted = import_for_deploy(context_, directory_, {.name = name}, environment);
+        if (converted &&
+            (tree_.has(environment.empty() ? ".env" : ".env." + environment) || is_new_job)) {
             secrets = converted->secrets;
         }
     }
@@ -273,8 +332,9 @@ void ProjectJobFile::print_notes(Doc job) const {
         );
     }
     if (!generated_) {
-        if (!job.is_null()) {
-            warn_of_procfile_changes(context_, file(), job, tree_);
+        for (const std::string& warning :
+             job.is_null() ? std::vector<std::string>() : procfile_warnings(file(), job, tree_)) {
+            context_.ui().warn(warning);
         }
         return;
     }
@@ -304,13 +364,19 @@ void ProjectJobFile::print_notes(Doc job) const {
     }
 }
 
-void ProjectJobFile::warn_of_unmounted_volumes(Doc job) const {
-    const std::string dockerfile = dockerfile_of(context_, tree_, job);
-    const detect::DockerfileInfo facts = detect::read_dockerfile(tree_.text(dockerfile));
-    std::vector<std::string> paths = facts.volumes;
+std::vector<std::string> ProjectJobFile::unmounted_volumes(Doc job) const {
+    std::vector<std::string> paths =
+        detect::read_dockerfile(tree_.text(dockerfile_of(context_, tree_, job))).volumes;
     std::erase_if(paths, [&](const std::string& path) {
         return mounts_path(tasks_of_job(job), path);
     });
+    return paths;
+}
+
+void ProjectJobFile::warn_of_unmounted_volumes(Doc job) const {
+    const std::string dockerfile = dockerfile_of(context_, tree_, job);
+    const detect::DockerfileInfo facts = detect::read_dockerfile(tree_.text(dockerfile));
+    std::vector<std::string> paths = unmounted_volumes(job);
     if (has_changed_files()) {
         paths.insert(paths.end(), facts.unresolved_volumes.begin(), facts.unresolved_volumes.end());
     }

@@ -5,6 +5,7 @@
 #include "cli/deploy/generation.h"
 #include "cli/deploy/image_tags.h"
 #include "cli/deploy/imported_values.h"
+#include "cli/deploy/job_file_merging.h"
 #include "detect/source_tree.h"
 
 #include <optional>
@@ -13,10 +14,6 @@
 
 namespace nl::cli {
 
-/// Returns the names of the files among which `deploy` chooses. Those of its databases are left
-/// out.
-Result<std::vector<std::string>> job_files_in(const std::string& directory);
-
 class ProjectJobFile {
 public:
     /// `context` and `api` must outlive this object.
@@ -24,8 +21,9 @@ public:
 
     /// Finds or generates the job file, without writing it. Call it once, before anything else.
     Result<void> load();
-    /// Converts the Compose project behind a file that is not generated again. `job` is its name.
-    Result<void> load_edited_project(const std::string& job);
+    /// Converts the Compose project behind a file that is not generated again, and merges the
+    /// changes that the file lacks. `draft` is its job, which must be parsed again afterwards.
+    Result<void> load_edited_project(Doc draft);
     /// Writes the generated files.
     Result<void> write() const;
 
@@ -55,6 +53,7 @@ public:
 
     /// The reference stays valid, and follows the changes of the file.
     const JobFile& file() const { return generated_ ? generated_->file : existing_; }
+    const ProjectSelection& selection() const { return selection_; }
     const detect::SourceTree& tree() const { return tree_; }
     /// Returns null unless the directory had no job file, or one that the user has not edited.
     const GeneratedProject* generated() const { return generated_ ? &*generated_ : nullptr; }
@@ -66,6 +65,11 @@ public:
     bool has_generation_record() const;
 
 private:
+    /// `problem` is the error that the file causes as it is. Without one, a conflict only warns.
+    Result<void> merge_project(Doc draft, const Result<void>& problem);
+    Result<StringMap> read_environment_file() const;
+    /// Returns the Dockerfile's VOLUMEs at which the job mounts nothing.
+    std::vector<std::string> unmounted_volumes(Doc job) const;
     Result<release::ImageVolumes> gather_image_volumes(Doc job, const ImagePins& pins) const;
     void warn_of_fixed_ports(Doc job) const;
 
@@ -73,7 +77,10 @@ private:
     Api& api_;
     const std::string directory_;
     const detect::SourceTree tree_;
+    ProjectSelection selection_;
     JobFile existing_;
+    /// Set if `existing_` has the result of a merge, which is not written yet.
+    std::optional<JobFileMerge> merge_;
     std::optional<GeneratedProject> generated_;
     /// The Compose project from which an edited job file was generated.
     std::optional<ComposeProject> edited_;

@@ -39,13 +39,6 @@ bool resembles_job(Doc registered, Doc job) {
             publishes_any_host(registered, published_hosts(job)));
 }
 
-bool task_uses_image(Doc task, const std::string& image) {
-    return task["Config"]["image"].text() == image ||
-           std::ranges::any_of(task["Artifacts"].list(), [&](Doc artifact) {
-               return artifact["GetterSource"].text().ends_with(image);
-           });
-}
-
 /// Returns the host name of `service` that the instance also publishes; empty if there is none.
 std::string contested_host(Doc service, Doc instance) {
     for (const Doc tag : instance["Tags"].list()) {
@@ -213,6 +206,13 @@ Result<void> check_service_names_are_free(Api& api, Doc job, Doc registered) {
         }
     }
     return {};
+}
+
+bool task_uses_image(Doc task, const std::string& image) {
+    return task["Config"]["image"].text() == image ||
+           std::ranges::any_of(task["Artifacts"].list(), [&](Doc artifact) {
+               return artifact["GetterSource"].text().ends_with(image);
+           });
 }
 
 std::vector<Doc> tasks_of_job(Doc job) {

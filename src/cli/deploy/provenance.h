@@ -37,6 +37,8 @@ void label_with_commit(
     Value& job, const StringMap& images, const std::string& commit, Doc registered
 );
 
+/// Returns true if the image is the task's container, or one of its artifacts.
+bool task_uses_image(Doc task, const std::string& image);
 /// Returns the tasks of all groups.
 std::vector<Doc> tasks_of_job(Doc job);
 /// Returns the job file and variables with which the registered `job` was submitted, or null.

@@ -333,7 +333,12 @@ public:
     void pass_standard_input() { has_input_to_send_ = true; }
 
     /// Returns the command's exit code.
-    Result<int> run(Doc parent, const GroupTask& source, const std::vector<std::string>& argv) {
+    Result<int> run(
+        Doc parent,
+        const GroupTask& source,
+        const std::vector<std::string>& argv,
+        const StringMap& values = {}
+    ) {
         task_ = source.task["Name"].text();
         NL_TRY_OR(
             node_,
@@ -348,8 +353,12 @@ public:
             open_task_input(*mutable_tasks(job).at(0));
             interrupt.emplace(true);
         }
+        Value::Map request{{"Job", job}};
+        if (!values.empty()) {
+            request["Values"] = Value::Map(values.begin(), values.end());
+        }
         NL_TRY_VOID_OR(
-            api_.put({"jobs"}, {{"parent", parent["ID"].text()}}, Value::Map{{"Job", job}}),
+            api_.put({"jobs"}, {{"parent", parent["ID"].text()}}, request),
             "failed to register the job {}",
             id_
         );
@@ -554,7 +563,9 @@ Result<int> run_job_once(Context& context, Api& api) {
 
 }  // namespace
 
-Result<void> run_release_command(const Context& context, Api& api, Doc job) {
+Result<void> run_release_command(
+    const Context& context, Api& api, Doc job, const StringMap& values
+) {
     const std::string command = job["Meta"][detect::kReleaseMeta].text();
     if (command.empty()) {
         return {};
@@ -575,7 +586,7 @@ Result<void> run_release_command(const Context& context, Api& api, Doc job) {
     NL_TRY_OR(
         const int code,
         OneOffRun(context, api, prefix, context.env().err)
-            .run(job, source, one_off_argv(source, command)),
+            .run(job, source, one_off_argv(source, command), values),
         "the release failed"
     );
     if (code != 0) {

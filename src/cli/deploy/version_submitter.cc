@@ -35,8 +35,11 @@ Result<bool> has_stable_version(Api& api, const std::string& job) {
     });
 }
 
-Result<void> VersionSubmitter::submit(Value job, const StringMap& images) {
+Result<void> VersionSubmitter::submit(Value job, const StringMap& images, const StringMap& values) {
     Value::Map request;
+    if (!values.empty()) {
+        request["Values"] = Value::Map(values.begin(), values.end());
+    }
     // A preview omits the source, because resubmitting it would replace the main job.
     if (!context_.flags().given("preview")) {
         request["Submission"] = Value::Map{

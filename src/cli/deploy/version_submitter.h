@@ -26,7 +26,8 @@ public:
         : context_(context), api_(api), file_(file), id_(id), before_(before), project_(project) {}
 
     /// Registers the job, waits for it and prints its URL. Errors: as follow_version.
-    Result<void> submit(Value job, const StringMap& images);
+    /// `values` become the version's value set, unless they are empty.
+    Result<void> submit(Value job, const StringMap& images, const StringMap& values);
 
     bool is_registered() const { return registered_.has_value(); }
     /// Returns true if the version's services are healthy, so that it stays even if a last step

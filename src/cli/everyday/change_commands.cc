@@ -109,9 +109,9 @@ void warn_of_edited_files(const Context& context, const CommandTarget& target) {
         if (std::ranges::any_of(task["Templates"].list(), is_edited)) {
             context.warn_last(fmt::format(
                 "A file of \"{}\" differs from the deployed one, which a restart keeps. To apply "
-                "it: {} deploy",
+                "it: {}",
                 name,
-                context.program()
+                deploy_command_for(context, target.project->environment)
             ));
         }
     }
@@ -200,6 +200,7 @@ void add_change_commands(Registry& registry) {
         .example("restart -rolling")
         .example("restart shop worker")
         .flags(flags_of_command(registry, "job restart"))
+        .flag(environment_flag())
         .flag(project_file_flag());
 
     registry.add("rollback", "Return a project to its last healthy version", run_rollback)
@@ -208,11 +209,13 @@ void add_change_commands(Registry& registry) {
         .has_plain_arguments()
         .help(
             "Returns all services of a job to an earlier version, as `job rollback` does. The job "
-            "defaults to this directory's project. Its data and variables stay as they are."
+            "defaults to this directory's project. It also restores the values that `deploy` "
+            "imported for that version. Its data and the values from `var set` stay as they are."
         )
         .example("rollback")
         .example("rollback shop 4")
         .flags(flags_of_command(registry, "job rollback"))
+        .flag(environment_flag())
         .flag(project_file_flag());
 }
 

@@ -1,5 +1,6 @@
 // `down` stops a project, and deletes its own volumes on request.
 #include "base/shell_quote.h"
+#include "cli/deploy/imported_values.h"
 #include "cli/everyday/forward.h"
 #include "cli/everyday/project_data.h"
 #include "cli/everyday/target.h"
@@ -103,6 +104,10 @@ Result<int> stop_project(const Context& context, Api& api, const CommandTarget& 
     }
     if (!context.on("detach")) {
         NL_TRY_VOID(await_stopped_instances(context, api, target.id));
+        // The servers soon collect a stopped job, with its versions' values.
+        if (has_value_set(target.job)) {
+            settle_values(api, target.id);
+        }
         context.line(
             "Job \"{}\" is stopped{}.",
             target.id,
@@ -141,7 +146,9 @@ Result<int> run_down(Context& context, Api& api) {
             advice_to_stop_service(context, job, target.services.front())
         );
     }
-    NL_TRY_VOID(announce_change(context, api, target, "Stopping"));
+    const release::Effect effect =
+        context.on("volumes") ? release::Effect::DeletesData : release::Effect::Changes;
+    NL_TRY_VOID(announce_change(context, api, target, "Stopping", effect));
     ProjectData data;
     if (context.on("volumes")) {
         NL_TRY(data, read_project_data(api, target.id, job));
@@ -184,13 +191,15 @@ void add_down_command(Registry& registry) {
             "With -volumes, it lists the named and anonymous volumes that the job has created, and "
             "deletes them after a confirmation. Everything else stays: external, shared and "
             "Docker's volumes, copies of the project's directories, host paths, backups, variables "
-            "and other jobs."
+            "and other jobs. If the project has had a preview or an environment, a script must "
+            "name the job or pass -environment."
         )
         .example("down")
         .example("down -volumes shop")
         .bool_flag("volumes", "Also delete the project's own volumes, with their data.")
         .bool_flag("yes", "Answer yes to every question.")
         .bool_flag("detach", "Do not wait for the instances to exit.")
+        .flag(environment_flag())
         .flag(project_file_flag());
 }
 

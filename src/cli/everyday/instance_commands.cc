@@ -135,6 +135,9 @@ Result<int> run_logs(Context& context, Api& api) {
         flags.emplace_back("-n=10");
     }
     auto target = resolver.resolve({});
+    if (!target && context.flags().given("environment")) {
+        return std::unexpected(target.error());
+    }
     if (!target) {
         NL_TRY(const bool is_retained, has_only_retained_logs(api, context.argument(0)));
         // `job logs` also takes a submission's name, and an input after it.
@@ -264,6 +267,11 @@ Result<int> run_exec(Context& context, Api& api) {
     }
     TargetResolver resolver(context, api);
     NL_TRY(const bool is_allocation, names_allocation(context, resolver));
+    if (is_allocation && context.flags().given("environment")) {
+        return context.usage_error(
+            "Flag -environment is for a job or a service, without -job or an ID"
+        );
+    }
     if (is_allocation) {
         return run_forwarded(context, "alloc exec", flags, context.arguments());
     }
@@ -327,6 +335,7 @@ void add_instance_commands(Registry& registry) {
         .example("logs -since 1h shop worker")
         .example("logs fit-3fa9c2d1")
         .flags(flags)
+        .flag(environment_flag())
         .flag(project_file_flag());
 
     registry.add("exec", "Run a command or a shell in a service", run_exec)
@@ -344,6 +353,7 @@ void add_instance_commands(Registry& registry) {
         .example("exec shop worker env")
         .bool_flag("T", "Do not allocate a pseudo-terminal.")
         .flags(flags_of_command(registry, "alloc exec"))
+        .flag(environment_flag())
         .flag(project_file_flag());
 }
 

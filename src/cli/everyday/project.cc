@@ -1,13 +1,13 @@
 #include "cli/everyday/project.h"
 
 #include "cli/deploy/job_images.h"
-#include "cli/deploy/preview.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/project_job_file.h"
 #include "cli/deploy/provenance.h"
 #include "cli/text_file.h"
 #include "detect/application.h"
 #include "expr/capture_adapter.h"
+#include "release/environments.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -50,23 +50,6 @@ Result<Value> read_project_job(const Environment& environment, Api& api, const J
     return parse_project_file(environment, file, submission);
 }
 
-/// Returns "" if the directory has no job file.
-Result<std::string> choose_project_file(const Context& context) {
-    const bool has_flag = find_flag(context.command().flags, "file") != nullptr;
-    if (has_flag && context.flags().given("file")) {
-        return context.text("file");
-    }
-    // A directory that cannot be listed is not a project.
-    const std::vector<std::string> names = job_files_in(".").value_or(std::vector<std::string>());
-    if (names.size() > 1) {
-        return failure(
-            "This directory has several job files ({}). Name the job, or choose a file with -file.",
-            join(names, ", ")
-        );
-    }
-    return names.empty() ? "" : names.front();
-}
-
 /// Returns the file that `deploy` would write, if the directory has a container's definition.
 Result<std::optional<JobFile>> generate_project_file(const Context& context, Api& api) {
     std::error_code error;
@@ -84,7 +67,7 @@ Result<std::optional<JobFile>> generate_project_file(const Context& context, Api
     std::vector<std::string> words = context.general_words();
     words.emplace_back("-output");
     NL_TRY(const Context deploy, context.routed("deploy", words, &silent));
-    const auto generated = generate_project(deploy, api, directory, "");
+    const auto generated = generate_project(deploy, api, directory, {});
     if (!generated && is_temporary(generated.error())) {
         return std::unexpected(generated.error());
     }
@@ -100,7 +83,10 @@ FlagSpec project_file_flag() {
 }
 
 Result<std::optional<DirectoryProject>> find_project(const Context& context, ProjectSearch search) {
-    NL_TRY(const std::string path, choose_project_file(context));
+    NL_TRY(const ProjectSelection selection, select_project(context, "."));
+    // An environment without a job file is named after production.
+    const bool lacks_own_file = !selection.environment.empty() && selection.path.empty();
+    const std::string& path = lacks_own_file ? selection.production_path : selection.path;
     if (path.empty() && search == ProjectSearch::JobFileOnly) {
         return std::nullopt;
     }
@@ -117,12 +103,22 @@ Result<std::optional<DirectoryProject>> find_project(const Context& context, Pro
         file.name = std::filesystem::path(path).filename();
         NL_TRY(file.text, read_text(context, path));
     }
-    DirectoryProject out{.file_name = file.name};
-    NL_TRY(out.draft, read_project_job(context.env(), *api, file));
-    const Doc draft(out.draft);
-    const std::string& chosen = api->settings().namespace_;
-    out.id = draft["ID"].text();
-    out.namespace_ = draft["Namespace"].text_or(chosen == "*" ? "default" : chosen);
+    DirectoryProject out{
+        .file_name = file.name, .file_text = file.text, .environment = selection.environment
+    };
+    NL_TRY(const Value parsed, read_project_job(context.env(), *api, file));
+    const Doc draft(parsed);
+    out.facts = command_facts(context, *api, draft);
+    if (lacks_own_file) {
+        out.facts.job = release::environment_job(out.facts.job, out.environment);
+        out.facts.file_namespace.clear();
+        out.file_name = "this project";
+    } else {
+        out.draft = parsed;
+    }
+    const release::Target target = release::choose_target(out.facts);
+    out.id = target.job;
+    out.namespace_ = target.namespace_;
     out.region = draft["Region"].text_or(api->settings().region);
     api->use_namespace(out.namespace_);
     api->use_region(out.region);
@@ -130,7 +126,8 @@ Result<std::optional<DirectoryProject>> find_project(const Context& context, Pro
     if (path.empty() && out.registered.is_null()) {
         return std::nullopt;
     }
-    const auto same = check_same_project(*api, out.registered, draft, file.text, path.empty());
+    const auto same =
+        check_same_project(*api, out.registered, draft, file.text, path.empty() && !lacks_own_file);
     if (!same && is_temporary(same.error())) {
         return std::unexpected(same.error());
     }
@@ -146,17 +143,6 @@ Result<std::optional<DirectoryProject>> find_project(const Context& context, Pro
     return out;
 }
 
-Result<std::string> preview_of_branch(Api& api, const DirectoryProject& project) {
-    const std::string branch = git_output(".", {"symbolic-ref", "--short", "HEAD"});
-    if (branch.empty()) {
-        return "";
-    }
-    const std::string id = preview_id(project.id, branch);
-    NL_TRY(const Value job, api.find_if_allowed({"job", id}));
-    const bool is_preview = Doc(job)["Meta"][kPreviewOf].text() == project.id;
-    return is_preview && !Doc(job)["Stop"].flag() ? id : "";
-}
-
 std::string local_job_name(const Environment& environment) {
     const std::vector<std::string> names = job_files_in(".").value_or(std::vector<std::string>());
     if (names.size() != 1) {
@@ -164,7 +150,14 @@ std::string local_job_name(const Environment& environment) {
     }
     const auto text = environment.read_file(names.front());
     const auto job = parse_project_file(environment, {names.front(), text.value_or("")}, Value());
-    return job ? Doc(*job)["ID"].text() : "";
+    if (!job) {
+        return "";
+    }
+    // A hint must not lead to production while another environment is selected.
+    const auto chosen = release::read_environment_name(
+        environment.variable(kEnvironmentVariable).value_or(std::string(release::kProduction))
+    );
+    return release::environment_job(Doc(*job)["ID"].text(), chosen.value_or(""));
 }
 
 }  // namespace nl::cli

@@ -2,6 +2,7 @@
 // The project of the working directory: the job that `deploy` would update here.
 
 #include "cli/context.h"
+#include "cli/deploy/project_selection.h"
 
 #include <optional>
 #include <string>
@@ -9,11 +10,16 @@
 namespace nl::cli {
 
 struct DirectoryProject {
-    /// The job as its file has it.
+    /// The job as its file has it; null for an environment without a file.
     Value draft{};
     std::string id{};
     std::string file_name{};
-    /// The file's own, or else those of the connection.
+    std::string file_text{};
+    /// Empty for production.
+    std::string environment{};
+    /// What the command line and the file say about the job.
+    release::TargetFacts facts{};
+    /// The flag's, or else the file's own, or else those of the connection.
     std::string namespace_{};
     std::string region{};
     /// Null if the cluster has no such job.
@@ -30,15 +36,12 @@ enum class ProjectSearch : unsigned char {
     AsDeploy,
 };
 
-/// Returns nothing outside a project. It reads the flag -file if the command has
-/// project_file_flag(). Errors: several job files, one that cannot be parsed, or a job that another
+/// Returns nothing outside a project. It reads the flags -file and -environment if the command has
+/// them. Errors: several job files, one that cannot be parsed, or a job that another
 /// project deployed.
 Result<std::optional<DirectoryProject>> find_project(const Context& context, ProjectSearch search);
 
 FlagSpec project_file_flag();
-
-/// Returns the ID of the running preview of the checked-out branch; empty if there is none.
-Result<std::string> preview_of_branch(Api& api, const DirectoryProject& project);
 
 /// Returns the job's name from the directory's job file, without a request; empty if there is none.
 std::string local_job_name(const Environment& environment);

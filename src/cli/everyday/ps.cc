@@ -19,6 +19,8 @@ struct InstanceCounts {
     std::int64_t restarts{};
     /// The latest start of an instance that runs.
     WallTime started{};
+    /// The version of the oldest instance that runs.
+    std::optional<std::int64_t> running_version{};
 };
 
 bool has_health_check(Doc registration) {
@@ -37,21 +39,24 @@ bool serves_http(Doc registration) {
 /// Derives the rows of one job.
 class ServiceRows {
 public:
-    ServiceRows(const Context& context, Api& api, Doc job, Value allocs)
-        : context_(context), api_(api), job_(job), allocs_(std::move(allocs)) {}
+    ServiceRows(const Context& context, Api& api, Doc job, Value allocs, Value deployment)
+        : context_(context),
+          api_(api),
+          job_(job),
+          allocs_(std::move(allocs)),
+          deployment_(std::move(deployment)) {}
 
     Value row_of(const JobService& service) {
-        const Doc group = job_group(job_, service.group);
         const InstanceCounts counts = count_instances(service);
-        const std::int64_t wanted = wanted_instances(service, counts);
-        const Doc task = service.tasks.empty() ? group["Tasks"].at(0)
-                                               : task_of_service(job_, service, service.tasks[0]);
+        const bool is_past_step = counts.placed == 0 && is_step_of_finished_release(service);
+        const std::int64_t wanted = is_past_step ? 0 : wanted_instances(service, counts);
+        const Doc task = running_task(service, counts);
         return Value::Map{
             {"Namespace", job_["Namespace"].text()},
             {"Job", job_["ID"].text()},
             {"Service", service.name},
             {"Group", service.group},
-            {"Status", status_of(counts, wanted)},
+            {"Status", is_past_step ? status_of_last_run(service) : status_of(counts, wanted)},
             {"Healthy", counts.healthy},
             {"Wanted", wanted},
             {"Driver", task["Driver"].text()},
@@ -63,6 +68,67 @@ public:
     }
 
 private:
+    /// Returns the status of the current version's deployment; empty if it has none.
+    std::string deployment_status() const {
+        const Doc deployment(deployment_);
+        const bool is_current =
+            deployment["JobVersion"].integer() == job_["Version"].integer() &&
+            deployment["JobCreateIndex"].integer() == job_["CreateIndex"].integer();
+        return is_current ? deployment["Status"].text() : "";
+    }
+
+    bool has_update_ended() const {
+        const std::string status = deployment_status();
+        return status == "successful" || status == "failed" || status == "cancelled";
+    }
+
+    /// A rollback does not run a migration again, and neither does a failed release.
+    bool is_step_of_finished_release(const JobService& service) const {
+        return job_["Type"].text() == "service" && !job_["Stop"].flag() && has_update_ended() &&
+               job_group(job_, service.group)["Type"].text() == "batch";
+    }
+
+    const char* status_of_last_run(const JobService& service) const {
+        Doc last;
+        for (const Doc alloc : Doc(allocs_).list()) {
+            if (alloc["TaskGroup"].text() == service.group &&
+                alloc["CreateIndex"].integer() > last["CreateIndex"].integer()) {
+                last = alloc;
+            }
+        }
+        // A run that was stopped between two attempts counts as complete, so its exit code decides.
+        const char* status = "stopped";
+        for (const std::string& task : service.tasks) {
+            const Doc state = last["TaskStates"][task];
+            for (const Doc event : state["Events"].list()) {
+                if (event["Type"].text() == "Terminated") {
+                    status =
+                        event["Details"]["exit_code"].text_or("0") == "0" ? "completed" : "failed";
+                }
+            }
+            status = state["Failed"].flag() ? "failed" : status;
+        }
+        return status;
+    }
+
+    /// Returns the task as the oldest running instance has it, or else as the job has it.
+    Doc running_task(const JobService& service, const InstanceCounts& counts) {
+        const auto task_in = [&](Doc version) {
+            return service.tasks.empty() ? job_group(version, service.group)["Tasks"].at(0)
+                                         : task_of_service(version, service, service.tasks[0]);
+        };
+        if (counts.outdated > 0 && versions_.is_null()) {
+            versions_ = api_.get_for_display({"job", job_["ID"].text(), "versions"});
+        }
+        for (const Doc version : Doc(versions_)["Versions"].list()) {
+            if (version["Version"].integer() == counts.running_version &&
+                !task_in(version).is_null()) {
+                return task_in(version);
+            }
+        }
+        return task_in(job_);
+    }
+
     bool launches_runs() const {
         return !job_["Dispatched"].flag() &&
                (!job_["Periodic"].is_null() || !job_["ParameterizedJob"].is_null());
@@ -89,9 +155,12 @@ private:
                                                                   : "stopped";
         }
         if (counts.running == 0) {
-            return counts.failed > 0 ? "failed" : counts.restarts > 0 ? "restarting" : "pending";
+            const bool was_given_up = counts.placed == 0 && deployment_status() == "failed";
+            return counts.failed > 0 || was_given_up ? "failed"
+                   : counts.restarts > 0             ? "restarting"
+                                                     : "pending";
         }
-        if (counts.outdated > 0) {
+        if (counts.outdated > 0 && !has_update_ended()) {
             return "updating";
         }
         // The other items of a batch job may wait their turn.
@@ -167,6 +236,8 @@ private:
         if (runs) {
             out.healthy += passes_checks(alloc, service, task) ? 1 : 0;
             out.outdated += is_current ? 0 : 1;
+            const std::int64_t version = alloc["JobVersion"].integer();
+            out.running_version = std::min(out.running_version.value_or(version), version);
             out.started = std::max(out.started, read_time(state["StartedAt"]));
         } else if (state["Failed"].flag() || status == "failed" || status == "lost") {
             ++out.failed;
@@ -225,6 +296,10 @@ private:
     Api& api_;
     const Doc job_;
     const Value allocs_;
+    /// The job's latest deployment, or null.
+    const Value deployment_;
+    /// Read only if an instance of an earlier version runs.
+    Value versions_;
     /// The results of each allocation's checks, by its ID.
     Map<Value> checks_;
 };
@@ -242,7 +317,12 @@ Result<void> add_service_rows(
         api.get({"job", job["ID"].text(), "allocations"}),
         "Error querying job allocations"
     );
-    ServiceRows rows(context, api, job, std::move(allocs));
+    NL_TRY_OR(
+        Value deployment,
+        api.find_if_allowed({"job", job["ID"].text(), "deployment"}),
+        "Error querying the job's deployment"
+    );
+    ServiceRows rows(context, api, job, std::move(allocs), std::move(deployment));
     for (const JobService& service : selected.empty() ? list_services(job) : selected) {
         out.push_back(rows.row_of(service));
     }
@@ -319,7 +399,12 @@ Result<int> run_ps(Context& context, Api& api) {
     if (lists_all && !context.arguments().empty()) {
         return context.usage_error("Flag -all lists the services of all jobs, so it takes no name");
     }
-    if (!lists_all && context.arguments().empty()) {
+    if (lists_all && context.flags().given("environment")) {
+        return context.usage_error(
+            "Flag -all lists the services of all jobs, so it excludes -environment"
+        );
+    }
+    if (!lists_all && context.arguments().empty() && !context.flags().given("environment")) {
         NL_TRY(const auto project, resolver.project());
         lists_all = !project;
     }
@@ -329,6 +414,9 @@ Result<int> run_ps(Context& context, Api& api) {
     } else {
         NL_TRY(const CommandTarget target, resolver.resolve({}));
         mention_preview(context, api, target);
+        if (!context.wants_object()) {
+            mention_environments(context, api, target);
+        }
         NL_TRY_VOID(add_service_rows(context, api, target.job, target.services, services));
     }
     if (context.wants_object()) {
@@ -360,6 +448,7 @@ void add_ps_command(Registry& registry) {
         .bool_flag("all", "List the services of all jobs, even in a project's directory.")
         .bool_flag("verbose", "Show whole image digests.")
         .flags(object_flags())
+        .flag(environment_flag())
         .flag(project_file_flag());
 }
 

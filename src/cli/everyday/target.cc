@@ -1,10 +1,7 @@
 #include "cli/everyday/target.h"
 
-#include "base/letters.h"
 #include "base/shell_quote.h"
-#include "cli/everyday/forward.h"
-#include "compose/reading/env_file.h"
-#include "io/files.h"
+#include "release/environments.h"
 
 #include <algorithm>
 
@@ -15,66 +12,41 @@ bool job_has_service(Doc job, const std::string& name) {
     return !find_services(job, name).empty();
 }
 
-/// Returns COMPOSE_PROJECT_NAME, from the environment or else from `.env`, if it names another
-/// project than `job`. Otherwise returns "".
-std::string other_compose_project(const Context& context, const std::string& job) {
-    constexpr std::string_view kVariable = "COMPOSE_PROJECT_NAME";
-    const auto lookup = [&](std::string_view name) {
-        return context.env().variable(std::string(name));
-    };
-    const auto entries = compose::read_env_file(
-        io::read_user_text(".env").value_or(""), ".env", lookup, [](int, std::string_view) {}
-    );
-    std::string name;
-    for (const compose::EnvEntry& entry : entries.value_or(std::vector<compose::EnvEntry>())) {
-        name = entry.name == kVariable ? entry.value.value_or("") : name;
-    }
-    name = lookup(kVariable).value_or(name);
-    const auto without_separators = [](std::string text) {
-        std::erase_if(text, [](char c) { return c == '-' || c == '_' || c == '.'; });
-        return lower_case(text);
-    };
-    return without_separators(name) == without_separators(job) ? "" : name;
+Result<release::Target> decide_for_project(
+    const Context& context,
+    Api& api,
+    const DirectoryProject& project,
+    bool is_inferred,
+    release::Effect effect
+) {
+    release::TargetFacts facts = project.facts;
+    facts.effect = effect;
+    facts.is_named = !is_inferred;
+    return decide_target(context, api, facts, {".", project.file_text, project.registered});
 }
 
-std::string address_without_password(std::string address) {
-    if (const std::size_t at = address.find('@');
-        at != std::string::npos && address.contains("://")) {
-        const std::size_t host = address.find("://") + 3;
-        address.erase(host, at < host ? 0 : at + 1 - host);
+/// Returns a line that names the project's environments, apart from the job `own`.
+std::string other_environments(
+    const Context& context, Api& api, const std::string& own, bool is_environment
+) {
+    const std::string project = is_environment ? release::split_environment_job(own).project : own;
+    std::vector<std::string> names;
+    if (is_environment && !api.get_for_display({"job", project}).is_null()) {
+        names.emplace_back(release::kProduction);
     }
-    return address;
-}
-
-/// Returns the command line with the job's name inserted, and without secrets. The other flags
-/// stay, because without them it could change another cluster, another namespace or more tasks.
-std::string command_naming_job(const Context& context, const std::string& job) {
-    const Command& command = context.command();
-    std::string out = fmt::format("{} {}", context.program(), command.path);
-    for (const FlagSpec& flag : command.flags + general_flags(command.family)) {
-        if (!context.flags().given(flag.name) || flag.name.ends_with("token")) {
-            continue;
-        }
-        for (const std::string& value : given_values(context, flag)) {
-            const bool is_switched_on = flag.kind == FlagKind::Bool && context.on(flag.name);
-            out += " -" + flag.name;
-            out += is_switched_on ? "" : "=" + shell_word(address_without_password(value));
+    for (const std::string& copy : for_display(copies_of_project(api, project))) {
+        const std::string name = release::split_environment_job(copy).environment;
+        if (copy != own && !name.empty()) {
+            names.push_back(name);
         }
     }
-    out += " " + shell_word(job);
-    for (const std::string& argument : context.arguments()) {
-        out += " " + shell_word(argument);
-    }
-    return out;
-}
-
-std::string command_naming_target(const Context& context, const CommandTarget& target) {
-    // The job's name alone would select its service of that name.
-    const bool is_service_name =
-        context.command().path == "restart" && context.arguments().empty() &&
-        std::ranges::count(list_services(target.job), target.id, &JobService::name) > 0;
-    std::string out = command_naming_job(context, target.id);
-    return is_service_name ? out.insert(context.program().size(), " job") : out;
+    return names.empty() ? ""
+                         : fmt::format(
+                               "Other environments: {}. To see one: {} ps -environment {}",
+                               name_list(names),
+                               context.program(),
+                               names.front()
+                           );
 }
 
 std::string cluster_description(const Api& api) {
@@ -188,13 +160,26 @@ Result<CommandTarget> TargetResolver::project_target(const TargetRule& rule, boo
     }
     api_.use_namespace(local->namespace_);
     api_.use_region(local->region);
+    if (local->registered.is_null()) {
+        // The job may be in another namespace. Any other doubt is for the command to raise.
+        NL_TRY(
+            const release::Target target,
+            decide_for_project(context_, api_, *local, false, release::Effect::Reads)
+        );
+        if (!target.doubt.empty()) {
+            return doubt_error(context_, target, local->job());
+        }
+    }
     if (local->registered.is_null() && !rule.allows_undeployed) {
+        const std::string others =
+            other_environments(context_, api_, local->id, !local->environment.empty());
         return failure(
-            "Job \"{}\" of {} is not deployed on {}. To deploy it: {} deploy",
+            "Job \"{}\" of {} is not deployed on {}. To deploy it: {}{}",
             local->id,
             local->file_name,
             cluster_description(api_),
-            context_.program()
+            deploy_command_for(context_, local->environment),
+            others.empty() ? "" : "\n" + others
         );
     }
     return CommandTarget{
@@ -211,7 +196,41 @@ Result<CommandTarget> TargetResolver::other_job_target(Doc stub) {
     return out;
 }
 
+Result<std::string> TargetResolver::job_in_environment(
+    const std::string& name, const TargetRule& rule
+) {
+    NL_TRY(const std::optional<std::string> environment, given_environment(context_));
+    const std::string own = release::split_environment_job(name).environment;
+    // The job may also be one of the environment's databases.
+    if (!environment || own == *environment ||
+        (own.empty() && name.contains(release::environment_job("", *environment) + "-") &&
+         !environment->empty())) {
+        return name;
+    }
+    const bool is_flag = context_.flags().given("environment");
+    if (!own.empty() && (is_flag || rule.changes_job)) {
+        return failure(
+            "Job \"{}\" belongs to the environment {}, but {} selects another. Pass -environment "
+            "{}.",
+            name,
+            own,
+            is_flag ? "-environment" : kEnvironmentVariable,
+            own
+        );
+    }
+    const std::string job = own.empty() ? release::environment_job(name, *environment) : name;
+    // The variable does not keep a command from reading a job that has no such environment.
+    const bool is_binding = is_flag || rule.changes_job || rule.allows_rest ||
+                            (usable_project() != nullptr && usable_project()->id == job);
+    if (is_binding) {
+        return job;
+    }
+    NL_TRY(const Value found, find_job_entry(api_, job));
+    return found.is_null() ? name : job;
+}
+
 Result<CommandTarget> TargetResolver::choose_job(const TargetRule& rule) {
+    NL_TRY_VOID(given_environment(context_));
     const std::vector<std::string>& words = context_.arguments();
     if (words.empty()) {
         return project_target(rule, true);
@@ -223,7 +242,8 @@ Result<CommandTarget> TargetResolver::choose_job(const TargetRule& rule) {
     const std::string& first = words.front();
     const bool is_service = is_local_service(first);
     const bool is_service_next = words.size() > 1 && is_local_service(words[1]);
-    if (const DirectoryProject* local = usable_project(); local != nullptr && first == local->id) {
+    NL_TRY(const std::string job, job_in_environment(first, rule));
+    if (const DirectoryProject* local = usable_project(); local != nullptr && job == local->id) {
         // The project "web" may have a service "web". A group of that name is the whole job.
         const bool is_part =
             std::ranges::count(list_services(local->job()), first, &JobService::name) > 0;
@@ -232,18 +252,19 @@ Result<CommandTarget> TargetResolver::choose_job(const TargetRule& rule) {
         const bool names_job = rule.allows_rest ? is_service_next && !is_repeated : is_repeated;
         return project_target(rule, is_part && !names_job && !rule.needs_whole_job);
     }
-    NL_TRY(Value other, find_job_entry(api_, first));
+    NL_TRY(Value other, find_job_entry(api_, job));
     if (is_service && !other.is_null() && rule.changes_job) {
         return failure(
             "\"{0}\" is both a service of job \"{1}\" and another job, so name the job.\n"
-            "For the service: {2}\nFor the other job: {3} job {4} {0}",
+            "For the service: {2}\nFor the other job: {3} job {4} {5}",
             first,
             usable_project()->id,
             rule.needs_whole_job
                 ? fmt::format("`{}` affects only whole jobs", context_.command().path)
                 : command_naming_job(context_, usable_project()->id),
             context_.program(),
-            context_.command().path == "down" ? "stop" : context_.command().path
+            context_.command().path == "down" ? "stop" : context_.command().path,
+            job
         );
     }
     const bool has_foreign_service = words.size() > 1 && !is_service_next && !rule.allows_rest;
@@ -252,7 +273,7 @@ Result<CommandTarget> TargetResolver::choose_job(const TargetRule& rule) {
     }
     // In a project, the beginning of another job's ID is more likely a mistyped service.
     if (other.is_null() && !rule.changes_job && !rule.allows_rest && usable_project() == nullptr) {
-        NL_TRY(other, find_job_entry(api_, first, true));
+        NL_TRY(other, find_job_entry(api_, job, true));
     }
     if (!other.is_null()) {
         return other_job_target(other);
@@ -260,7 +281,7 @@ Result<CommandTarget> TargetResolver::choose_job(const TargetRule& rule) {
     if (rule.allows_rest && usable_project() != nullptr) {
         return project_target(rule, true);
     }
-    return unknown_name(first);
+    return unknown_name(job);
 }
 
 Result<CommandTarget> TargetResolver::resolve(const TargetRule& rule) {
@@ -283,37 +304,35 @@ Result<CommandTarget> TargetResolver::resolve(const TargetRule& rule) {
 }
 
 Result<void> check_compose_project_name(const Context& context, const CommandTarget& target) {
-    const std::string other =
-        target.is_inferred && target.project ? other_compose_project(context, target.id) : "";
-    if (other.empty()) {
+    if (!target.is_inferred || !target.project) {
         return {};
     }
-    return failure(
-        "COMPOSE_PROJECT_NAME is \"{0}\", but this directory's job is \"{1}\", so name the job.\n"
-        "For \"{0}\": {2}\nFor \"{1}\": {3}",
-        other,
-        target.id,
-        command_naming_job(context, other),
-        command_naming_target(context, target)
+    NL_TRY(const auto api, context.open_api());
+    api->use_namespace(target.project->namespace_);
+    api->use_region(target.project->region);
+    NL_TRY(
+        const release::Target chosen,
+        decide_for_project(context, *api, *target.project, true, release::Effect::RunsCommand)
     );
+    return chosen.doubt.empty() ? Result<void>() : doubt_error(context, chosen, target.job);
 }
 
 Result<void> announce_change(
-    const Context& context, Api& api, const CommandTarget& target, std::string_view doing
+    const Context& context,
+    Api& api,
+    const CommandTarget& target,
+    std::string_view doing,
+    release::Effect effect
 ) {
     if (!target.is_inferred || !target.project) {
         return {};
     }
-    NL_TRY_VOID(check_compose_project_name(context, target));
-    NL_TRY(const std::string preview, preview_of_branch(api, *target.project));
-    if (!preview.empty()) {
-        return failure(
-            "This branch has the preview \"{}\", so name the job.\nFor the preview: {}\n"
-            "For the main job: {}",
-            preview,
-            command_naming_job(context, preview),
-            command_naming_target(context, target)
-        );
+    NL_TRY(
+        const release::Target chosen,
+        decide_for_project(context, api, *target.project, true, effect)
+    );
+    if (!chosen.doubt.empty()) {
+        return doubt_error(context, chosen, target.job);
     }
     context.ui().warn(fmt::format("{} job \"{}\" on {}", doing, target.id, cluster_description(api))
     );
@@ -324,16 +343,28 @@ void mention_preview(const Context& context, Api& api, const CommandTarget& targ
     if (!target.is_inferred || !target.project) {
         return;
     }
-    if (const std::string other = other_compose_project(context, target.id); !other.empty()) {
+    const release::Target chosen =
+        for_display(decide_for_project(context, api, *target.project, true, release::Effect::Reads)
+        );
+    if (!chosen.meanings.empty()) {
+        const std::string& other = chosen.meanings.front().job;
         context.ui().warn(fmt::format(
-            "This is job \"{}\". For COMPOSE_PROJECT_NAME, put \"{}\" first.", target.id, other
+            "This is job \"{}\". For {}, put \"{}\" first.", target.id, chosen.source, other
         ));
     }
-    if (const std::string preview = for_display(preview_of_branch(api, *target.project));
-        !preview.empty()) {
-        context.ui().warn(fmt::format(
-            "This is job \"{}\". For this branch's preview, put \"{}\" first.", target.id, preview
-        ));
+}
+
+void mention_environments(const Context& context, Api& api, const CommandTarget& target) {
+    const bool is_environment =
+        target.project ? !target.project->environment.empty()
+                       : !release::split_environment_job(target.id).environment.empty();
+    if (std::string others = other_environments(context, api, target.id, is_environment);
+        !others.empty()) {
+        context.warn_last(
+            target.project
+                ? std::move(others)
+                : others + " " + shell_word(release::split_environment_job(target.id).project)
+        );
     }
 }
 
@@ -351,8 +382,10 @@ std::string advice_to_stop_service(const Context& context, Doc job, const JobSer
     if (!service.is_whole_group) {
         return fmt::format(
             "It shares its group with other services, so `job scale` cannot stop it alone. Remove "
-            "it from the project, and run: {} deploy",
-            context.program()
+            "it from the project, and run: {}",
+            deploy_command_for(
+                context, release::split_environment_job(job["ID"].text()).environment
+            )
         );
     }
     return fmt::format(

@@ -52,6 +52,8 @@ public:
     std::unexpected<Error> unknown_name(const std::string& name);
 
 private:
+    /// Returns the job that the first argument names in the selected environment.
+    Result<std::string> job_in_environment(const std::string& name, const TargetRule& rule);
     Result<CommandTarget> choose_job(const TargetRule& rule);
     Result<CommandTarget> project_target(const TargetRule& rule, bool is_inferred);
     Result<CommandTarget> other_job_target(Doc stub);
@@ -70,12 +72,19 @@ Result<Value> find_job_entry(Api& api, const std::string& id, bool allows_prefix
 Result<void> check_compose_project_name(const Context& context, const CommandTarget& target);
 
 /// Call it before a change. It names an inferred job and its cluster on standard error, as in
-/// "Restarting web of job…". It fails if the user may mean the branch's preview instead.
+/// "Restarting web of job…". It fails if the user may mean another job (release/target.h).
 Result<void> announce_change(
-    const Context& context, Api& api, const CommandTarget& target, std::string_view doing
+    const Context& context,
+    Api& api,
+    const CommandTarget& target,
+    std::string_view doing,
+    release::Effect effect = release::Effect::Changes
 );
-/// Call it before a read. It warns if the user may mean the branch's preview instead.
+/// Call it before a read. It warns if the user may mean another job.
 void mention_preview(const Context& context, Api& api, const CommandTarget& target);
+
+/// Names the project's other environments when the command ends.
+void mention_environments(const Context& context, Api& api, const CommandTarget& target);
 
 /// Returns the error for a word that is not a service of the job. It lists the names.
 std::unexpected<Error> unknown_service(Doc job, const std::string& name);

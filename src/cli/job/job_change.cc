@@ -9,6 +9,7 @@
 #include "cli/deploy/imported_values.h"
 #include "cli/follow/monitor.h"
 #include "cli/job/job_changed.h"
+#include "cli/job/job_revert.h"
 #include "cli/output/page_link.h"
 #include "cli/output/tables.h"
 #include "cli/requests/lookup.h"
@@ -53,49 +54,7 @@ void name_changed_counts(const Context& context, Doc current, Doc target) {
 
 Result<int> run_revert(Context& context, Api& api) {
     NL_TRY(const FoundJob job, find_job(context, api, context.argument(0)));
-    std::int64_t version = 0;
-    const std::string wanted = context.argument(1);
-    if (const auto number = parse_integer(wanted)) {
-        version = *number;
-    } else {
-        NL_TRY_OR(
-            const auto all, api.get({"job", job.id, "versions"}), "Error retrieving job versions"
-        );
-        const Value* tagged = nullptr;
-        for (const Value& item : Doc(all)["Versions"].list()) {
-            if (Doc(item)["VersionTag"]["Name"].text() == wanted) {
-                tagged = &item;
-            }
-        }
-        if (tagged == nullptr) {
-            return failure("Error retrieving job versions: tag {} not found", wanted);
-        }
-        version = Doc(*tagged)["Version"].integer();
-    }
-    NL_TRY_OR(
-        const Value history,
-        api.find_if_allowed({"job", job.id, "versions"}),
-        "Error retrieving job versions"
-    );
-    const Doc current = Doc(history)["Versions"].at(0);
-    Doc target;
-    for (const Doc one : Doc(history)["Versions"].list()) {
-        target = one["Version"].integer() == version ? one : target;
-    }
-    NL_TRY_VOID(check_pinned_images_exist(context, api, target, current));
-    NL_TRY_OR(
-        const Value answer,
-        api.put(
-            {"job", job.id, "revert"},
-            {},
-            with_override(context, {{"JobID", job.id}, {"JobVersion", version}})
-        ),
-        "Error reverting job"
-    );
-    show_warnings(context, answer);
-    name_changed_counts(context, current, target);
-    warn_of_newer_values(context, api, job.id, version);
-    return follow(context, api, Doc(answer)["EvalID"].text());
+    return revert_to_version(context, api, job.id, context.argument(1), RevertedValues::Kept);
 }
 
 Result<int> run_start(Context& context, Api& api) {
@@ -121,13 +80,19 @@ Result<int> run_start(Context& context, Api& api) {
     // A job stopped before anything else was kept is started as it was.
     Value::Map again = Doc(wanted == nullptr ? versions[0] : *wanted).map();
     again.insert_or_assign("Stop", false);
-    NL_TRY_VOID(check_released_images_exist(context, api, wanted == nullptr ? versions[0] : *wanted, ""));
-    const Query version{{"version", Doc(wanted == nullptr ? versions[0] : *wanted)["Version"].text()}};
+    NL_TRY_VOID(
+        check_released_images_exist(context, api, wanted == nullptr ? versions[0] : *wanted, "")
+    );
+    const Query version{
+        {"version", Doc(wanted == nullptr ? versions[0] : *wanted)["Version"].text()}
+    };
     NL_TRY(Value submission, api.find_if_allowed({"job", job.id, "submission"}, version));
     Value::Map request{{"Job", again}, {"Submission", std::move(submission)}};
     // A batch job that was interrupted goes on where it was. One that had finished runs again.
     if (Doc(versions[0])["Type"].text() == "batch") {
-        NL_TRY(const Value items, api.find_if_allowed({"job", job.id, "items"}, {{"summary", "true"}}));
+        NL_TRY(
+            const Value items, api.find_if_allowed({"job", job.id, "items"}, {{"summary", "true"}})
+        );
         const Doc last(items);
         const std::string status = last["Status"].text();
         // A failed workflow has stopped items too: those of the steps that it did not reach.
@@ -160,7 +125,8 @@ Result<int> run_dispatch(Context& context) {
     for (const std::string& pair : context.flags().list("meta")) {
         const auto equals = pair.find('=');
         if (equals == std::string::npos) {
-            return context.usage_error(fmt::format("flag -meta must be key=value, not \"{}\"", pair));
+            return context.usage_error(fmt::format("flag -meta must be key=value, not \"{}\"", pair)
+            );
         }
         meta.insert_or_assign(pair.substr(0, equals), pair.substr(equals + 1));
     }
@@ -262,10 +228,16 @@ Result<int> run_force(Context& context, Api& api) {
 }
 
 Result<void> check_images_of_added_instances(
-    const Context& context, Api& api, const std::string& job, const std::string& group, std::int64_t count
+    const Context& context,
+    Api& api,
+    const std::string& job,
+    const std::string& group,
+    std::int64_t count
 ) {
     NL_TRY_OR(
-        const Value history, api.find_if_allowed({"job", job, "versions"}), "Error retrieving job versions"
+        const Value history,
+        api.find_if_allowed({"job", job, "versions"}),
+        "Error retrieving job versions"
     );
     const Value::List& versions = Doc(history)["Versions"].list();
     if (versions.empty() || Doc(versions[0])["Stop"].flag() ||
@@ -273,7 +245,8 @@ Result<void> check_images_of_added_instances(
         return {};
     }
     // After a failed update, the added instances run the last stable version.
-    const auto stable = std::ranges::find_if(versions, [](Doc one) { return one["Stable"].flag(); });
+    const auto stable =
+        std::ranges::find_if(versions, [](Doc one) { return one["Stable"].flag(); });
     NL_TRY(
         const Value deployment,
         stable == versions.begin() || stable == versions.end()
@@ -367,11 +340,76 @@ Result<int> run_promote(Context& context, Api& api) {
 
 }  // namespace
 
+Result<int> revert_to_version(
+    Context& context,
+    Api& api,
+    const std::string& job,
+    const std::string& wanted,
+    RevertedValues values
+) {
+    std::int64_t version = 0;
+    if (const auto number = parse_integer(wanted)) {
+        version = *number;
+    } else {
+        NL_TRY_OR(
+            const auto all, api.get({"job", job, "versions"}), "Error retrieving job versions"
+        );
+        const Value* tagged = nullptr;
+        for (const Value& item : Doc(all)["Versions"].list()) {
+            if (Doc(item)["VersionTag"]["Name"].text() == wanted) {
+                tagged = &item;
+            }
+        }
+        if (tagged == nullptr) {
+            return failure("Error retrieving job versions: tag {} not found", wanted);
+        }
+        version = Doc(*tagged)["Version"].integer();
+    }
+    NL_TRY_OR(
+        const Value history,
+        api.find_if_allowed({"job", job, "versions"}),
+        "Error retrieving job versions"
+    );
+    const Doc current = Doc(history)["Versions"].at(0);
+    Doc target;
+    for (const Doc one : Doc(history)["Versions"].list()) {
+        target = one["Version"].integer() == version ? one : target;
+    }
+    NL_TRY_VOID(check_pinned_images_exist(context, api, target, current));
+    const bool restores = values == RevertedValues::Restored;
+    NL_TRY(
+        const std::string warning, announce_value_changes(context, api, history, version, restores)
+    );
+    Value::Map request{{"JobID", job}, {"JobVersion", version}};
+    // A token may revert without reading the versions.
+    if (restores && (target.is_null() || has_value_set(target))) {
+        request["RestoreValues"] = true;
+    }
+    NL_TRY_OR(
+        const Value answer,
+        api.put({"job", job, "revert"}, {}, with_override(context, std::move(request))),
+        "Error reverting job"
+    );
+    show_warnings(context, answer);
+    name_changed_counts(context, current, target);
+    if (!warning.empty()) {
+        context.warn_last(warning);
+    }
+    NL_TRY(const int code, follow(context, api, Doc(answer)["EvalID"].text()));
+    if (code == 0 && restores && has_value_set(target) && has_value_set(current)) {
+        settle_values(api, job);
+    }
+    return code;
+}
+
 void add_job_change_commands(Registry& registry) {
     registry.add("job revert", "Revert to an earlier version of a job", run_revert)
         .usage("[options] <job> <version|tag>")
         .arguments(2, 2, "two arguments: <job> <version|tag>")
-        .help("Resubmits an earlier version of a job. Use `job history` to list the versions.")
+        .help(
+            "Resubmits an earlier version of a job. Use `job history` to list the versions. The "
+            "current values stay, whereas `job rollback` restores those that `deploy` imported."
+        )
         .example("job revert web 3")
         .flag(policy_override_flag())
         .flag(detach_flag())
@@ -388,15 +426,21 @@ void add_job_change_commands(Registry& registry) {
     registry.add("job dispatch", "Start an instance of a parameterized job", run_dispatch)
         .usage("[options] <parameterized job> [<file>|-]")
         .arguments(1, 2, "one or two arguments: <parameterized job> [<file>|-]")
-        .help("Dispatches an instance with the given payload and metadata, and monitors it until it is placed."
+        .help(
+            "Dispatches an instance with the given payload and metadata, and monitors it until it "
+            "is placed."
         )
         .example("job dispatch -meta customer=42 report input.json")
         .list_flag("meta", "Metadata for the instance, as key=value.")
-        .text_flag("idempotency-token", "Do not dispatch if an instance with this token already exists.")
+        .text_flag(
+            "idempotency-token", "Do not dispatch if an instance with this token already exists."
+        )
         .text_flag("id-prefix-template", "A prefix for the instance's ID.")
         .integer_flag("priority", "The instance's priority.")
         .flag(policy_override_flag())
-        .bool_flag("wait", "Wait for the instance to finish, print its output and exit with its exit code.")
+        .bool_flag(
+            "wait", "Wait for the instance to finish, print its output and exit with its exit code."
+        )
         .flag(page_flag())
         .flag(detach_flag())
         .flag(verbose_flag());

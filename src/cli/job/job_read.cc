@@ -157,12 +157,31 @@ std::string history_flags_problem(const Context& context) {
     return "";
 }
 
-void show_version(const Context& context, Doc job, Doc diff) {
+/// Returns the names of the tokens that submitted the versions, by accessor ID.
+Value submitters_of(Api& api, const std::string& job, const Value::List& list) {
+    const bool has_tokens =
+        std::ranges::any_of(list, [](Doc one) { return !one["NomadTokenID"].text().empty(); });
+    const Value answer =
+        has_tokens ? api.get_for_display({"job", job, "versions"}, {{"submitters", "true"}})
+                   : Value();
+    return Doc(answer)["Submitters"].value();
+}
+
+void show_version(const Context& context, Doc job, Doc diff, Doc submitters) {
     Pairs pairs{
         {"Version", job["Version"].text()},
         {"Stable", job["Stable"].flag_text()},
         {"Submit Date", context.time(job["SubmitTime"])},
     };
+    // A stop copies the token of the version before it.
+    if (const std::string token = job["NomadTokenID"].text();
+        !token.empty() && !job["Stop"].flag()) {
+        const std::string name = submitters[token].text();
+        const std::string accessor = "token " + short_id(token, IdLength::Short);
+        pairs.emplace_back(
+            "Deployed By", name.empty() ? accessor : fmt::format("{} ({})", name, accessor)
+        );
+    }
     for (const std::string& commit : deployed_commits(job)) {
         pairs.emplace_back("Commit", commit);
     }
@@ -187,7 +206,9 @@ Result<int> run_history(Context& context, Api& api) {
     }
     const std::string wanted = context.text("version");
     if (const auto number = parse_integer(wanted); !wanted.empty() && (!number || *number < 0)) {
-        return failure("Error parsing version value \"{}\": it must be a non-negative integer", wanted);
+        return failure(
+            "Error parsing version value \"{}\": it must be a non-negative integer", wanted
+        );
     }
     NL_TRY(const FoundJob found, find_job(context, api, context.argument(0)));
     const Query query =
@@ -197,6 +218,7 @@ Result<int> run_history(Context& context, Api& api) {
     if (context.wants_object() && wanted.empty()) {
         return context.print_object(Value(list), "[]Job");
     }
+    const Value submitters = context.wants_object() ? Value() : submitters_of(api, found.id, list);
     bool first = true;
     for (std::size_t i = 0; i < list.size(); ++i) {
         const Doc job(list[i]);
@@ -210,7 +232,7 @@ Result<int> run_history(Context& context, Api& api) {
             context.line("");
         }
         first = false;
-        show_version(context, job, Doc(answer)["Diffs"].at(i));
+        show_version(context, job, Doc(answer)["Diffs"].at(i), submitters);
     }
     if (first) {
         return failure("Error printing job history for non-existing job or job version");
@@ -346,7 +368,8 @@ void add_job_read_commands(Registry& registry) {
     registry.add("job allocs", "List a job's allocations", run_allocs)
         .argument("job")
         .help(
-            "Lists a job's allocations. For a periodic or parameterized job, it lists those of the latest run."
+            "Lists a job's allocations. For a periodic or parameterized job, it lists those of the "
+            "latest run."
         )
         .example("job allocs web")
         .bool_flag("all", "Include results from earlier jobs with the same ID.")

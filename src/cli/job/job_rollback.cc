@@ -1,27 +1,79 @@
 // `job rollback` reverts a job to the last version that worked.
+#include "base/shell_quote.h"
 #include "cli/acl/policy_override.h"
 #include "cli/context.h"
+#include "cli/job/job_revert.h"
 #include "cli/job/release_content.h"
 #include "cli/requests/lookup.h"
+#include "model/version_values.h"
+#include "release/rollback.h"
+
+#include <algorithm>
 
 namespace nl::cli {
 namespace {
 
-/// `versions` starts with the current one. Returns null if there is no candidate.
-Doc rollback_target(Doc versions) {
-    const Value::Map current = release_content(versions.at(0));
+/// Returns the position of `content` in `known`, to which it is added if it is new.
+std::size_t number_of_content(Value::Map content, std::vector<Value::Map>& known) {
+    const auto position =
+        static_cast<std::size_t>(std::ranges::find(known, content) - known.begin());
+    if (position == known.size()) {
+        known.push_back(std::move(content));
+    }
+    return position;
+}
+
+std::vector<release::VersionFacts> describe_versions(Doc versions) {
+    std::vector<release::VersionFacts> out;
+    std::vector<Value::Map> contents;
     for (const Doc version : versions.list()) {
         // Only a deployment can mark a version as stable.
-        bool has_deployment = false;
-        for (const Doc group : version["TaskGroups"].list()) {
-            has_deployment = has_deployment || group["Update"]["MaxParallel"].integer() > 0;
-        }
-        if ((version["Stable"].flag() || !has_deployment) && !version["Stop"].flag() &&
-            release_content(version) != current) {
-            return version;
-        }
+        const bool has_deployment =
+            std::ranges::any_of(version["TaskGroups"].list(), [](Doc group) {
+                return group["Update"]["MaxParallel"].integer() > 0;
+            });
+        Value::Map definition = release_content(version);
+        Value::Map meta = version["Meta"].map();
+        meta.erase(model::kValueSetMeta);
+        definition["Meta"] = std::move(meta);
+        out.push_back(
+            {.number = version["Version"].integer(),
+             .has_worked = (version["Stable"].flag() || !has_deployment) && !version["Stop"].flag(),
+             .content = number_of_content(release_content(version), contents),
+             .definition = number_of_content(std::move(definition), contents)}
+        );
     }
-    return {};
+    return out;
+}
+
+/// Returns false if the user declines.
+bool confirm_second_rollback(
+    const Context& context, const FoundJob& job, const release::RollbackPlan& plan
+) {
+    const std::string further =
+        plan.further_back
+            ? fmt::format(
+                  "To go further back: {} job rollback {}{} {}",
+                  context.program(),
+                  job.namespace_ == "default" ? ""
+                                              : "-namespace " + shell_word(job.namespace_) + " ",
+                  shell_word(job.id),
+                  *plan.further_back
+              )
+            : "The job has no earlier healthy version.";
+    context.ui().warn(fmt::format(
+        "The job has already returned to version {}, so this rollback would reinstall version {}, "
+        "the release that it left. {}",
+        plan.returned_to.value_or(0),
+        plan.target.value_or(0),
+        further
+    ));
+    const bool asks =
+        context.env().in_is_terminal && context.env().out_is_terminal && !context.on("yes");
+    return !asks ||
+           !context.declined(
+               fmt::format("Reinstall version {}?", plan.target.value_or(0)), "Nothing was changed."
+           );
 }
 
 Result<int> run_job_rollback(Context& context, Api& api) {
@@ -34,8 +86,8 @@ Result<int> run_job_rollback(Context& context, Api& api) {
             "Error retrieving job versions"
         );
         const Doc versions = Doc(history)["Versions"];
-        const Doc chosen = rollback_target(versions);
-        if (chosen.is_null()) {
+        const release::RollbackPlan plan = release::plan_rollback(describe_versions(versions));
+        if (!plan.target) {
             return failure(
                 "Job \"{}\" has no earlier version that was healthy and differs from the current "
                 "one; pass a version from `{} job history`",
@@ -43,7 +95,10 @@ Result<int> run_job_rollback(Context& context, Api& api) {
                 context.program()
             );
         }
-        target = chosen["Version"].integer_text();
+        if (plan.returned_to && !confirm_second_rollback(context, job, plan)) {
+            return 1;
+        }
+        target = std::to_string(*plan.target);
         context.line(
             "Rolling back \"{}\" from version {} to version {}",
             job.id,
@@ -51,13 +106,13 @@ Result<int> run_job_rollback(Context& context, Api& api) {
             target
         );
     }
-    std::vector<std::string> words = context.general_words();
-    for (const FlagSpec& flag : context.command().flags) {
-        words.push_back(fmt::format("-{}={}", flag.name, context.on(flag.name)));
-    }
-    words.insert(words.end(), {"-namespace=" + job.namespace_, "--", job.id, target});
-    NL_TRY(Context revert, context.routed("job revert", words));
-    return revert.run();
+    return revert_to_version(
+        context,
+        api,
+        job.id,
+        target,
+        context.on("keep-values") ? RevertedValues::Kept : RevertedValues::Restored
+    );
 }
 
 }  // namespace
@@ -67,11 +122,14 @@ void add_job_rollback_commands(Registry& registry) {
         .usage("[options] <job> [<version|tag>]")
         .arguments(1, 2, "one or two arguments: <job> [<version|tag>]")
         .help(
-            "Reverts a job to the most recent version that was healthy and differs from the "
-            "current one in more than its counts. That version's counts are restored too. Given a "
-            "version, it works like `job revert`."
+            "Reverts a job to the given version, or else to the most recent one that was healthy "
+            "and differs from the current one in more than its counts. That version's counts are "
+            "restored too, and so are the values that `deploy` imported for it. Values from `var "
+            "set` stay."
         )
         .example("job rollback web")
+        .bool_flag("keep-values", "Keep the current values, such as a password that was rotated.")
+        .bool_flag("yes", "Do not ask before undoing an earlier rollback.")
         .flag(policy_override_flag())
         .flag(detach_flag())
         .flag(verbose_flag());

@@ -158,7 +158,7 @@ def test_a_value_that_breaks_a_service_is_taken_back(world, tmp_path):
     app = project(tmp_path / "fragile", web={"image": "local/app:1", "ports": ["8080"]}, worker={"image": "local/app:1", "env_file": ".env", "command": command})
     host.deploy(write(app, {".env": "MODE=fine\n"}))
     web = containers(site, host, "fragile")["web"]
-    assert "Restored the previous value of MODE" in host.deploy(write(app, {".env": "MODE=broken\n"}), code=1).stderr
+    assert "The previous version keeps its value of MODE" in host.deploy(write(app, {".env": "MODE=broken\n"}), code=1).stderr
     until("the worker to recover", lambda: site.server.api("/v1/job/fragile/deployment")["Status"] == "successful", 120)
     assert host.inside(containers(site, host, "fragile")["worker"], "echo $MODE") == "fine\n" and containers(site, host, "fragile")["web"] == web
 

@@ -93,8 +93,11 @@ def test_a_site_is_served_as_browsers_expect(agent, tmp_path):
     job = site / "our-site.nomad.hcl"
     os.utime(site / "public/about.html", (1, 1))
     assert "Nothing has changed since version 0.\n" in deploy(agent, site).stderr
-    edit(job, "# Written", "# Edited, but written")
-    assert f'change "hosts" in our-site.nomad.hcl, line {line_of(job, "hosts")}' in deploy(agent, site, "-host", "other.test", code=1).stderr
+    edit(job, 'hosts = [', 'hosts = ["mine.test", ')
+    said = deploy(agent, site, "-host", "other.test", code=1).stderr
+    assert 'yours:   hosts = ["mine.test"' in said and 'project: hosts = ["other.test"]' in said
+    assert f'change "hosts" in our-site.nomad.hcl, line {line_of(job, "hosts")}' in deploy(agent, site, "-host", "other.test", "-keep-edits", code=1).stderr
+    edit(job, '"mine.test", ', "")
     assert "Use nomad-lite deploy -no-build to run this file with the currently running image" in agent.cli("job", "run", str(job), check=False).stderr
     edit(job, "# fallback", "fallback")
     mine = job.read_text()
@@ -164,7 +167,8 @@ def test_pushes_deploy_and_previews_end(agent, tmp_path):
     assert deploy(agent, work, "-name", "docs", "-preview=short", "-ttl", "1s", "-detach").stdout == f"http://docs-short.apps.test:{agent.port}/\n"
     agent.api().wait("the preview to expire", "/v1/job/docs-short", lambda job: job["Stop"])
     deploy(agent, write(tmp_path / "docs-api", THREE_FILES), "-detach")
-    assert "docs-api already exists and is not a preview" in deploy(agent, work, "-preview=api", code=1).stderr
+    assert "docs-api already exists and is not a preview" in deploy(agent, work, "-name", "docs", "-preview=api", code=1).stderr
+    assert not list(work.glob("*.nomad.hcl"))
     write(tmp_path, {"docs.git/hooks/post-receive": "#!/bin/sh\n"})
     assert "was not written by this command" in deploy(agent, tmp_path, "-hook", "docs.git", code=1).stderr
 
@@ -270,10 +274,14 @@ def test_the_first_command_can_be_repeated(agent, tmp_path, files, flags, others
     write(folder, {"app.nomad.hcl": "# edited\n" + text})
     deploy(agent, folder, *words, "-output")
     for flag, value in others.items():
+        merged = deploy(agent, folder, flag, value, "-output", code=int(flag == "-name"))
+        assert "-name differs from the job file" in merged.stderr or (merged.stdout.startswith("# edited\n") and value in merged.stdout)
+    write(folder, {"app.nomad.hcl": text[:text.index("# Generated from {")]})
+    for flag, value in others.items():
         assert f"{flag} differs from the job file" in deploy(agent, folder, flag, value, "-output", code=1).stderr
 
 
-def test_generated_files_follow_flags_and_source_until_they_are_edited(agent, tmp_path):
+def test_generated_files_follow_flags_and_source(agent, tmp_path):
     app = write(tmp_path / "grows", {"requirements.txt": "flask", "app.py": "app = Flask(__name__)"})
     job, dockerfile = app / "grows.nomad.hcl", app / "Dockerfile"
 
@@ -293,7 +301,10 @@ def test_generated_files_follow_flags_and_source_until_they_are_edited(agent, tm
     mine = job.read_text()
     write(app, {".python-version": "3.12"})
     assert "Updated Dockerfile." in generate() and "python:3.12" in dockerfile.read_text()
-    assert "-with cannot be added" in generate("-with", "redis") and job.read_text() == mine
+    assert job.read_text() == mine
+    # Earlier releases recorded no hashes for merging.
+    job.write_text(re.sub(r'"merge":"\w+",', "", mine))
+    assert "Merged" in generate("-with", "redis") and all(word in job.read_text() for word in ("memory = 600", "REDIS_URL"))
     job.unlink()
     generate()
     assert "exec flask run" in dockerfile.read_text()
@@ -329,21 +340,23 @@ def test_the_flags_of_compose_are_remembered(agent, tmp_path):
     assert deploy(agent, write(app, {"flagged.nomad.hcl": text}), "-output").stdout == text
 
 
-def test_an_edited_job_file_must_have_the_changes_of_its_compose_project(agent, tmp_path):
+def test_an_edited_job_file_gets_the_changes_of_its_compose_project(agent, tmp_path):
     app = write(tmp_path / "edited", {"compose.yaml": "services: {web: {image: 'web:1'}}"})
     deploy(agent, app, "-detach")
     job = app / "edited.nomad.hcl"
     edit(job, "= 4096", "= 512")
     deploy(agent, app, "-detach")
     edit(app / "compose.yaml", "web:1", "web:2")
-    refused = deploy(agent, app, "-detach", code=1).stderr
-    assert re.findall(r'task "web": ([-+]) (\w+) += (.*)', refused) == [("-", "image", '"web:1"'), ("+", "image", '"web:2"')]
+    # A change that the user has carried over by hand leaves the file as it is.
     edit(job, "web:1", "web:2")
+    mine = job.read_text()
     deploy(agent, app, "-detach")
-    config = agent.api().get("/v1/job/edited")["TaskGroups"][0]["Tasks"][0]["Config"]
-    assert (config["image"], config["memory_hard_limit"]) == ("web:2", 512)
+    assert job.read_text() == mine
     edit(app / "compose.yaml", "web:2", "web:1")
-    assert '+ image' in deploy(agent, app, "-detach", code=1).stderr
+    said = deploy(agent, app, "-detach").stderr
+    assert re.findall(r'task "web": ([-+]) (\w+) += (.*)', said) == [("-", "image", '"web:2"'), ("+", "image", '"web:1"')]
+    config = agent.api().get("/v1/job/edited")["TaskGroups"][0]["Tasks"][0]["Config"]
+    assert (config["image"], config["memory_hard_limit"]) == ("web:1", 512)
     agent.cli("job", "stop", "-detach", "edited")
 
 

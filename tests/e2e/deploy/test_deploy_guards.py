@@ -170,8 +170,8 @@ def test_a_release_command_runs_once_per_version_with_the_volume(agent, tmp_path
     failed = deploy(agent, write(app, {"migrate": "echo no such column >&2; exit 3"}), code=1)
     assert "no such column\n" in failed.stderr and "exit code 3" in last_line(failed) and agent.api().get("/v1/job/notes")["Version"] == 0
     edit(app / "notes.nomad.hcl", "# Written", "# Edited, but written")
-    done = deploy(agent, write(app, {"migrate": "echo two >> /data/log", "Procfile": procfile + "clock: true\n"}))
-    assert body(done.stdout) == "one two" and "Procfile's clock command is ignored" in done.stderr
+    done = deploy(agent, write(app, {"migrate": "echo two >> /data/log", "Procfile": procfile + "clock: sleep 600\n"}))
+    assert body(done.stdout) == "one two" and 'task "clock": + ' in done.stderr
 
     agent.cli("job", "run-once", "notes", "touch", "/data/broken")
     until("the check to fail", lambda: all(one.get("Unhealthy") for one in agent.api().get("/v1/job/notes/services")))

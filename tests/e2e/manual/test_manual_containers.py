@@ -77,6 +77,7 @@ def web_app():
 def deploying():
     return [
         APPLICATION, *page("deploy.md", until="Previewing a branch"), "visit -H 'Host: shop.apps.example.org' localhost",
+        *page("environments.md", meanwhile=[("sed -i", "visit -u ann:sesame -H 'Host: shop--staging.apps.example.org' localhost")]),
         BRANCH, *page("deploy.md", since="Previewing a branch", until="Other kinds of directory"),
         "visit -H 'Host: shop-fix-cart.apps.example.org' localhost",
         "docker save -o shop.tar localhost/nomad-lite/shop", *page("images.md"),
@@ -115,6 +116,6 @@ def test_the_pages_run(monkeypatch):
         "\nfrom the database\n", "\nin a container\n", "\nvisits: 1\n", "\nhttp://shop.apps.example.org/\n", "\nfrom the Dockerfile\n",
         "\nhttp://shop-fix-cart.apps.example.org/\n", "\nremote: http://shop.apps.example.org/", "\nfrom git\n", '"shop:1"',
         "report, version 0: runs at 30 3 * * *", "from the site\n", "\nMy first note\n", " notes_data ", "\nhttp://docs.apps.example.org/\n",
-        "\nhttp://blog.apps.example.org/\n", "\npostgres",
+        "\nhttp://shop--staging.apps.example.org/\n", "\nhttp://blog.apps.example.org/\n", "\npostgres",
     ):
         assert wanted in said, f"{wanted}\n{said}"

@@ -219,7 +219,7 @@ CMD ["sh", "-c", "{COUNTER}"]
         assert "main stores data in the volume app_data" in deploy(server, app, "-port", "0", **builder).stderr
         edit(app / "app.nomad.hcl", "# Written", "# Edited, but written")
         said = deploy(server, write(app, {"Dockerfile": dockerfile + "VOLUME /later\n"}), **builder).stderr
-        assert "Dockerfile has VOLUME /later, but app.nomad.hcl mounts nothing there" in said and "VOLUME /data" not in said
+        assert '"app_later"' in said and "mounts nothing" not in said
         assert data_log(server, running(server, "app"), "main") == "from the image\nstarted\nstarted\n"
         deploy(server, app, "-preview=try", "-no-build")
         assert data_log(server, running(server, "app-try"), "main") == "from the image\nstarted\n"

@@ -1,0 +1,287 @@
+"""A project has environments, an edited job file follows it, and each version has its own values."""
+
+import itertools
+import json
+import os
+import random
+import re
+import shutil
+import subprocess
+
+import pytest
+from compose_site import docker_site
+from deploy_support import commit, edit, git, write
+from harness import BINARY, until
+
+PASSWORD = '        basic_auth = ["ann:$2y$05$A.VU./IpSepNR3YUCnEl3ejeywugjZ0OARKgZfZbbUVF7JSuIjvZm"]\n'
+WEB = {"image": "local/app:${TAG}", "ports": ["8080:8080"], "env_file": ".env"}
+NUMBERS = itertools.count()
+SEEDS = range(6) if os.environ.get("NL_LONG") else [1]
+
+
+@pytest.fixture(scope="module")
+def world():
+    with docker_site("a", allows_volumes=True) as (site, (host,)):
+        site.server.api("/v1/operator/publishing", "PUT", {"Domain": "apps.test"})
+        for number in "123":
+            host.make_image(f"local/app:{number}", f"app {number}")
+        yield site, host
+
+
+class Project:
+    def __init__(self, world, directory):
+        (self.site, self.host), self.directory, self.job = world, directory, directory.name
+        self.api = self.site.server.api
+
+    def write(self, files=None, volumes=None, **services):
+        compose = {"compose.yaml": json.dumps({"services": services, "volumes": volumes or {}})} if services else {}
+        return write(self.directory, (files or {}) | compose)
+
+    def run(self, *words, code=0, **variables):
+        done = self.host.run(BINARY, *words, cwd=self.directory, code=code, given=b"", **variables)
+        return done.stdout + done.stderr
+
+    def file(self, suffix=""):
+        return self.directory / f"{self.job}{suffix}.nomad.hcl"
+
+    def generate_quick_file(self, environment="production"):
+        """Writes the job file, edited so that a release takes a second."""
+        text = self.host.deploy(self.directory, "-output", "-environment", environment).stdout
+        self.file("" if environment == "production" else "--" + environment).write_text(text.replace('"7s"', '"1s"'))
+
+    def jobs(self):
+        return {one["ID"]: one for one in self.api(f"/v1/jobs?prefix={self.job}")}
+
+    def serving(self, job):
+        """Returns the page and the value of each running container of the job."""
+        wanted = [one for one in self.api(f"/v1/job/{job}/allocations") if one["ClientStatus"] == "running"]
+        script = "echo $(cat /www/index.html) $VALUE"
+        return {self.host.run("docker", "exec", f"web-{one['ID']}", "sh", "-c", script, code=None).stdout.strip() for one in wanted}
+
+    def settled(self, job):
+        def has_ended():
+            deployment = self.api(f"/v1/job/{job}/deployment")
+            return deployment["Status"] == "successful" and deployment["JobVersion"] == self.api(f"/v1/job/{job}")["Version"]
+        until(f"the deployment of {job}", has_ended, 60)
+
+    def value_sets(self):
+        return [one["Path"] for one in self.api(f"/v1/vars?prefix=nomad/private/values/{self.job}/")]
+
+
+@pytest.fixture
+def project(world, tmp_path):
+    project = Project(world, tmp_path / f"shop{next(NUMBERS)}x")
+    yield project
+    for job in project.jobs():
+        project.api(f"/v1/job/{job}", "DELETE")
+
+
+def test_an_environment_has_nothing_of_production_s(project):
+    db = {"image": "local/app:1", "ports": ["9099:9099"], "secrets": ["key"], "volumes": ["rows:/rows", "/srv/media:/media", "/srv/fonts:/fonts:ro"]}
+    compose = {"services": {"web": WEB, "db": db}, "volumes": {"rows": {"name": "live"}}, "secrets": {"key": {"file": "key.txt"}}}
+    project.write({"compose.yaml": json.dumps(compose), ".env": "TAG=1\nVALUE=live\n", "key.txt": "live"})
+    project.file().write_text(project.host.deploy(project.directory, "-output", "-host", "www.test", "-port", "8080", "-health", "/index.html").stdout)
+    staging = ("deploy", "-environment", "staging")
+    assert ".env.staging" in project.run(*staging, code=1, TAG="1")
+    project.write({".env.staging": "TAG=2\n"})
+    text = project.host.run(BINARY, *staging, "-output", cwd=project.directory).stdout
+    assert all(word in text for word in ("local/app:2", f"{project.job}--staging.apps.test", "/index.html", "/srv/fonts", f"{project.job}--staging_rows"))
+    assert not any(word in text for word in ("www.test", "static", '"live"', "/srv/media:"))
+    assert "key.txt.staging" in project.run(*staging, code=1)
+    assert "the host name www.test" in project.run(*staging, "-host", "www.test", code=1)
+    project.write({"compose.staging.yaml": json.dumps({"services": {"db": {"ports": ["9099:9099"]}}})})
+    assert "the port 9099" in project.run(*staging, code=1)
+    project.write({"compose.staging.yaml": json.dumps({"services": {"db": {"ports": ["9199:9099"]}}})})
+    assert re.search(r"static += 9199", project.run("deploy", "-output", NOMAD_LITE_ENVIRONMENT="staging"))
+    assert "9199" not in project.run("deploy", "-output") and not project.jobs()
+
+
+def test_a_doubt_changes_nothing(project):
+    project.write({".env": "TAG=1\nCOMPOSE_PROJECT_NAME=legacy\n", "Dockerfile": "FROM local/app:1", "web/index.html": ""}, web=WEB)
+    project.run("deploy", "-detach", "-compose", "-name", project.job)
+    project.run("deploy", "-detach")
+    before = project.jobs()[project.job]["JobModifyIndex"]
+    assert "deploy -environment staging" in project.run("deploy", code=1, COMPOSE_PROJECT_NAME="staging")
+    assert "deploy -name web web" in project.run("deploy", "web", code=1)
+    assert "belongs to the environment qa" in project.run("down", "-environment", "production", f"{project.job}--qa", code=1)
+    assert f"{project.job}--qa" in project.run("down", project.job, NOMAD_LITE_ENVIRONMENT="qa")
+    edit(project.directory / ".env", "legacy", "copy")
+    assert "deploy -environment copy" in project.run("deploy", code=1)
+    text = project.file().read_text()
+    project.write({"other.env": "TAG=2\n"})
+    project.run("deploy", "-detach", "-preview=try", "-env-file", "other.env")
+    assert project.file().read_text() == text
+    edit(project.directory / ".env", "copy", "legacy")
+    project.run("job", "stop", "-detach", "-purge", f"{project.job}-try")
+    assert f"down -volumes -yes {project.job}" in project.run("down", "-volumes", "-yes", code=1)
+    project.file().unlink()
+    assert "-compose=false" in project.run("deploy", "-name", project.job, "-release", "true", code=1)
+    assert project.jobs()[project.job]["JobModifyIndex"] == before
+
+
+def test_down_finds_a_project_in_another_namespace(project):
+    project.write({".env": "TAG=1\n"}, web=WEB)
+    project.run("namespace", "apply", "team")
+    project.run("deploy", "-detach", "-namespace", "team")
+    assert "down -namespace team" in project.run("down", code=1)
+    assert "is stopped" in project.run("down", "-namespace", "team")
+
+
+@pytest.mark.parametrize("origin", ["new", "earlier"])
+def test_a_password_survives_the_changes_of_the_project(project, origin, tmp_path):
+    project.write({".env": "TAG=1\n"}, web=WEB)
+    text = project.host.deploy(project.directory, "-output").stdout
+    # Earlier releases recorded no hashes for merging.
+    text = re.sub(r'"merge":"\w+",', "", text) if origin == "earlier" else text
+    project.file().write_text(text.replace(" publish {\n", " publish {\n" + PASSWORD))
+    worker = {"image": "local/app:1", "volumes": ["rows:/rows"]}
+    changes = [
+        ({".env": "TAG=2\n"}, {"web": WEB}, "local/app:2"),
+        ({".env": "TAG=2\nADDED=1\n"}, {"web": WEB}, ".ADDED"),
+        ({}, {"web": WEB, "worker": worker}, "_rows"),
+        ({}, {"web": WEB | {"volumes": ["files:/files"]}, "worker": worker}, "_files"),
+        ({}, {"web": WEB | {"command": ["serve", "last"]}}, '"last"'),
+    ]
+    for files, services, expected in changes:
+        project.write(files, {"rows": {}, "files": {}}, **services)
+        # Each change is deployed from a fresh checkout.
+        project.directory = shutil.copytree(project.directory, tmp_path / expected.strip('."_').replace("/", ""), ignore=shutil.ignore_patterns("*.orig"))
+        mine = project.file().read_text()
+        assert "Merged" in project.run("deploy", "-detach")
+        job = json.dumps(project.api(f"/v1/job/{project.job}"))
+        assert expected in job and "ann:$2y" in job and project.file().with_suffix(".hcl.orig").read_text() == mine
+    assert "worker" not in job
+    edit(project.file(), "local/app:2", "local/app:1")
+    mine = project.file().read_text()
+    project.write({".env": "TAG=3\nADDED=1\n"})
+    said = project.run("deploy", "-detach", code=1)
+    assert re.findall(r'(yours|project): +image += "local/(.*)"', said) == [("yours", "app:1"), ("project", "app:3")] and project.file().read_text() == mine
+    project.run("deploy", "-detach", "-keep-edits")
+    assert "Merged" not in project.run("deploy", "-detach") and "local/app:1" in project.file().read_text()
+
+    project.file().unlink()
+    assert "keeps the password" in project.run("deploy", "-detach", "-name", project.job, "-replace") and PASSWORD in project.file().read_text()
+    edit(project.file(), PASSWORD, "")
+    assert "no longer asks for a password" in project.run("deploy", "-detach")
+
+
+def test_a_rollback_returns_to_the_values_of_its_version(project):
+    project.write({".env": "TAG=1\nVALUE=one\nKEY=old\n"}, web=WEB | {"command": ["sh", "-c", '[ "$$VALUE" != broken ] && exec serve']})
+    project.generate_quick_file()
+    edit(project.file(), "attempts = 10", "attempts = 0")
+    edit(project.file(), '"until_success"', '"fail"')
+
+    def stored():
+        return project.api(f"/v1/var/nomad/jobs/{project.job}")["Items"]
+    project.run("deploy")
+    first = project.host.job_containers(project.api(f"/v1/job/{project.job}/allocations"))
+    project.write({".env": "TAG=1\nVALUE=broken\nKEY=old\n"})
+    project.run("deploy", code=1)
+    project.settled(project.job)
+    assert stored()["VALUE"] == "one" and project.host.job_containers(project.api(f"/v1/job/{project.job}/allocations")) == first
+    project.write({".env": "TAG=2\nVALUE=second-secret\nKEY=new\n"})
+    project.run("deploy")
+    project.run("var", "set", "-detach", f"nomad/jobs/{project.job}", "KEY=rotated")
+    said = project.run("rollback")
+    assert "The values of TAG, VALUE return" in said and "second-secret" not in said
+    until("the first values", lambda: project.serving(project.job) == {"app 1 one"})
+    assert (stored()["VALUE"], stored()["KEY"]) == ("one", "rotated")
+    said = project.run("rollback", "-keep-values", "-detach")
+    assert "would reinstall" in said and "VALUE that were deployed" in said and stored()["VALUE"] == "one"
+    assert "Deployed By" in project.run("job", "history", project.job)
+    assert len(project.value_sets()) == 3
+    project.run("job", "stop", "-detach", "-purge", project.job)
+    assert not project.value_sets()
+
+
+def test_production_gets_the_images_of_staging(project):
+    dockerfile = "FROM local/app:1\nARG MODE\nCOPY index.html /www/\n"
+    web = {"build": {"context": ".", "args": {"MODE": "${MODE}"}}, "ports": ["8080"]}
+    files = {"Dockerfile": dockerfile, "index.html": "tested", ".env": "MODE=live\nTAG=1\n", ".env.staging": "MODE=test\nTAG=2\n"}
+    project.write(files, web=web, db={"image": "local/app:${TAG}"})
+    project.file().write_text(project.host.deploy(project.directory, "-output", "-compose").stdout)
+    project.generate_quick_file("staging")
+    assert "does not run" in project.run("deploy", "-from", "staging", code=1)
+    project.run("deploy", "-environment", "staging")
+    project.write({"index.html": "untested"})
+    said = project.run("deploy", "-from", "staging", "-detach")
+    assert "build arguments MODE" in said and "Building" not in said
+
+    def images(job):
+        return {task["Name"]: (task["Config"]["image"], task["Config"].get("labels")) for group in project.api(f"/v1/job/{job}")["TaskGroups"] for task in group["Tasks"]}
+    assert images(project.job) == images(project.job + "--staging")
+    assert "Other environments: staging" in project.run("ps")
+    assert project.run("exec", "-environment", "staging", "-t", "web", "sh", "-c", "sleep 1; cat /www/index.html; test -t 1") == "tested"
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_no_command_changes_another_job_and_each_version_has_its_values(project, seed):
+    """The preview is named after the branch `staging`, like the environment."""
+    rng = random.Random(seed)
+    copies = {
+        project.job: (".env", [], []),
+        project.job + "--staging": (".env.staging", ["-environment", "staging"], ["-environment", "staging"]),
+        project.job + "-staging": ("preview.env", ["-preview", "-env-file", "preview.env"], [project.job + "-staging"]),
+    }
+    web = {"image": "local/app:${TAG}", "ports": ["8080"], "environment": {"VALUE": "${VALUE}"}}
+    project.write({file: "TAG=1\nVALUE=first\n" for file, _, _ in copies.values()}, web=web)
+    project.generate_quick_file()
+    project.generate_quick_file("staging")
+    git(project.directory, "init", "-q", "-b", "staging")
+    commit(project.directory)
+    # What each version of each job should serve, by its number.
+    released = {job: {} for job in copies}
+
+    def version(job):
+        return project.api(f"/v1/job/{job}")["Version"]
+
+    def state(job):
+        return project.jobs()[job]["JobModifyIndex"], project.api(f"/v1/var/nomad/jobs/{job}")["Items"]
+
+    def release(job, step, is_interrupted=False):
+        file, flags, _ = copies[job]
+        tag, before = rng.choice("123"), project.jobs().get(job, {}).get("JobModifyIndex")
+        project.write({file: f"TAG={tag}\nVALUE={job}-{step}\n"})
+        if is_interrupted:
+            machine = project.host.machine
+            words = [*machine.before, BINARY, "deploy", *flags]
+            with subprocess.Popen(words, cwd=project.directory, env=machine.environment, stderr=subprocess.PIPE, text=True) as command:
+                # This line comes after the values are imported, and around the registration.
+                assert any(line.startswith("Stored") for line in command.stderr)
+                if rng.random() < 0.5:
+                    until("the registration", lambda: project.jobs()[job]["JobModifyIndex"] != before)
+                command.kill()
+        else:
+            project.run("deploy", *flags)
+        # An interrupted deployment may not have registered a version.
+        if not project.api(f"/v1/job/{job}")["Stop"]:
+            released[job].setdefault(version(job), f"app {tag} {job}-{step}")
+            project.settled(job)
+
+    plan = [(job, "deploy") for job in copies]
+    actions = ["deploy", "interrupt", "interrupt", "edit", "rollback", "rollback", "down", "guess"] * (3 if len(SEEDS) > 1 else 1)
+    plan += [(rng.choice(list(copies)), action) for action in rng.sample(actions, len(actions))]
+    for step, (job, action) in enumerate(plan):
+        others = {name: state(name) for name in project.jobs() if name != job or action == "guess"}
+        production_file, names = project.file().read_text(), copies[job][2] or [job]
+        print(step, job, action)
+        if action == "guess":
+            project.run("down", "-volumes", "-yes", code=1)
+        elif action == "down":
+            project.run("down", *names)
+        elif action == "rollback":
+            release(job, f"{step}a")
+            earlier = released[job][version(job)]
+            release(job, f"{step}b")
+            project.run("rollback", *names)
+            released[job][version(job)] = earlier
+        else:
+            if action == "edit":
+                edit(project.file("--staging" if "--" in job else ""), "    restart {\n", f"    # Step {step}.\n    restart {{\n")
+                production_file = project.file().read_text()
+            release(job, step, action == "interrupt")
+        assert job == project.job or project.file().read_text() == production_file
+        for name, one in project.jobs().items():
+            assert name not in others or others[name] == state(name)
+            expected = set() if one["Stop"] else {released[name][version(name)]}
+            until(f"{name} to serve {expected}", lambda name=name, expected=expected: project.serving(name) == expected, 60)
