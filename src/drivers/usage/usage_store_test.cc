@@ -112,6 +112,19 @@ TEST_F(UsageStoreTest, ADamagedStoreIsReplaced) {
     }
 }
 
+TEST_F(UsageStoreTest, AnyOtherErrorCostsOnlyThatRecord) {
+    append(0);
+    reopen();
+    {
+        // RocksDB reports the lock of another user as an I/O error.
+        const auto other = io::RecordStore::open(directory);
+        ASSERT_TRUE(other.has_value());
+        append(1);
+    }
+    append(2);
+    EXPECT_EQ(recorded_minutes(true), 2);
+}
+
 TEST_F(UsageStoreTest, AFullDiskPausesItAndALastingOneGetsItsSpace) {
     append(0);
     space.free_bytes = 1U << 20;

@@ -49,10 +49,10 @@ Result<void> record_store_result(const rocksdb::Status& status) {
     if (status.ok()) {
         return {};
     }
-    const std::string text = status.ToString();
-    const bool is_shortage = status.IsNoSpace() || text.contains("Too many open files") ||
-                             text.contains("quota exceeded");
-    return fail(is_shortage ? ErrorCode::ResourceExhausted : ErrorCode::Corruption, "{}", text);
+    const ErrorCode code = status.IsCorruption() ? ErrorCode::Corruption
+                           : status.IsNoSpace()  ? ErrorCode::ResourceExhausted
+                                                 : ErrorCode::Unavailable;
+    return fail(code, "{}", status.ToString());
 }
 
 }  // namespace

@@ -2,7 +2,8 @@
 // A small sorted key-value store on RocksDB, for data that may be lost. Writes are atomic, and
 // survive a crash of the process but not always one of the machine. Calls block. Not thread-safe.
 //
-// Errors: ResourceExhausted if the disk is full or no file can be opened, otherwise Corruption.
+// Errors: Corruption only if the stored data is damaged, ResourceExhausted if the disk is full, and
+// otherwise Unavailable. After an error, the store must be opened again.
 
 #include "base/bytes.h"
 #include "base/error.h"
