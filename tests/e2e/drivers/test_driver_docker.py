@@ -104,8 +104,7 @@ def test_every_line_once_though_the_agent_is_killed_again_and_again(place):
 @pytest.mark.parametrize("place", ["docker"], indirect=True)
 def test_the_log_of_a_burst_is_complete_when_the_task_ends(place):
     _, agent, driver, config = place
-    # Docker skips lines if it rotates its own log faster than it is read.
-    name = run(agent, job(f"{driver}-burst", driver, config("busybox seq 300000"), LogConfig={"MaxFiles": 2, "MaxFileSizeMB": 50}))
+    name = run(agent, job(f"{driver}-burst", driver, config("busybox seq 300000")))
     alloc, _ = finished(agent, name, 90)
     assert output(agent, alloc["ID"]).split() == [str(number + 1) for number in range(300000)]
     purge(agent, name)

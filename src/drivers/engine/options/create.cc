@@ -55,9 +55,11 @@ Value log_config(
         return Value::Map{{"Type", own ? "k8s-file" : type}, {"Config", map(options)}};
     }
     if (type.empty() && options.empty()) {
+        // Docker skips whole files for a reader that is two rotations behind, so one file holds the
+        // whole allowance.
+        const std::int64_t allowance = task.log_max_file_bytes * task.log_max_files;
         options = {
-            {"max-size", std::to_string(std::max(task.log_max_file_bytes, kMinEngineLogBytes))},
-            {"max-file", std::to_string(std::max<std::int64_t>(task.log_max_files, 2))}
+            {"max-size", std::to_string(std::max(allowance, kMinEngineLogBytes))}, {"max-file", "2"}
         };
     }
     return Value::Map{{"Type", type.empty() ? "json-file" : type}, {"Config", map(options)}};
