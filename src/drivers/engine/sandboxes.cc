@@ -13,7 +13,6 @@ namespace nl::drivers {
 namespace {
 
 constexpr const char* kPauseRepository = "nomad-lite/pause";
-constexpr std::int64_t kPauseMemory = std::int64_t{16} << 20;
 
 std::string name_of(const Uuid& alloc) {
     return "nomad_init_" + alloc.str();
@@ -109,7 +108,7 @@ Result<Sandbox> Sandboxes::make(
              {"NetworkMode", "none"},
              {"CapDrop", Value::List{Value("ALL")}},
              {"ReadonlyRootfs", true},
-             {"Memory", kPauseMemory},
+             // It has no memory limit, because that would also count the runtime while it starts.
              // There is no restart policy, because a restarted sandbox would have no network.
              {"LogConfig", Value::Map{{"Type", "none"}}}
          }}
