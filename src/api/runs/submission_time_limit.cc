@@ -2,6 +2,7 @@
 #include "api/handling/access.h"
 #include "api/handling/body.h"
 #include "api/handling/params.h"
+#include "api/handling/sentinel_admission.h"
 #include "api/handling/writing.h"
 #include "api/runs/submissions.h"
 #include "api/status.h"
@@ -16,19 +17,25 @@ namespace {
 constexpr Duration kSubmissionTimeLimitMax = hours(100 * 365 * 24);
 
 /// An owner may always lower a limit, also one that an administrator has set above the team's.
-Result<void> check_owner_may_set(const model::Job& job, Duration wanted, const Context& context) {
+Result<void> check_owner_may_set(
+    const model::Job& job, const model::Job& old, const Context& context
+) {
     const Duration longest = context.state.cluster_meta().team_max_run_time;
-    const Duration current = job.task_groups.front().max_run_duration.value_or(Duration{});
-    const bool is_limited =
-        model::is_member_namespace(job.namespace_) && longest.ns > 0 && !may_manage(context);
+    const Duration wanted = job.task_groups.front().max_run_duration.value_or(Duration{});
+    const Duration current = old.task_groups.front().max_run_duration.value_or(Duration{});
     const bool is_lower = current.ns == 0 || (wanted.ns > 0 && wanted <= current);
-    if (is_limited && !is_lower && (wanted.ns == 0 || wanted > longest)) {
+    if (is_lower || may_manage(context)) {
+        return {};
+    }
+    const bool is_limited = model::is_member_namespace(job.namespace_) && longest.ns > 0;
+    if (is_limited && (wanted.ns == 0 || wanted > longest)) {
         return fail(
             ErrorCode::InvalidArgument,
             "the team's longest run time is {}: ask an administrator for more",
             to_string(longest)
         );
     }
+    NL_TRY_VOID(admit_job(job, &old, false, context));
     return {};
 }
 
@@ -59,9 +66,9 @@ Outcome set_submission_time_limit(
             400, "MaxRunDuration must be from one second to 100 years, or 0 for no limit"
         );
     }
-    NL_TRY_VOID(check_owner_may_set(*old, wanted, context));
     model::Job job = *old;
     job.task_groups.front().max_run_duration = wanted.ns > 0 ? std::optional(wanted) : std::nullopt;
+    NL_TRY_VOID(check_owner_may_set(job, *old, context));
     commands::JobRegister command;
     // The queue plans with the limit.
     command.eval = new_eval(job, "job-register", context);

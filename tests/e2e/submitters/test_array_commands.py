@@ -55,6 +55,28 @@ def test_wait_refuses_the_empty_id_of_a_failed_submission(lab):
     assert "is empty" in job(lab, "wait ''", code=2).stderr
 
 
+def test_a_member_with_the_administrators_token_finds_their_own_jobs(lab):
+    token = lab.run("cat", "/var/lib/nomad-lite/cluster/admin.token").strip()
+    name = lab.detach("one", "-name mine -each '*.csv' 'cat {}; test -e repaired'")
+    as_admin = f"export NOMAD_TOKEN={token}; nomad-lite"
+    lab.sh("one", f"{as_admin} job wait {name}", code=1)
+    lab.sh("one", f"touch repaired; {as_admin} submit -wait -resume mine")
+    assert lab.sh("one", f"{as_admin} logs -raw -f {name}").stdout == "row-a\nrow-b\nrow-c\n"
+    assert name in lab.sh("one", f"{as_admin} status last").stdout
+
+
+def test_an_admission_policy_judges_a_longer_time_limit(lab):
+    rule = "main = rule { all job.task_groups as g { g.max_run_duration <= 3600000000000 } }"
+    name = lab.detach("one", f"-time 2h '{UNTIL_GO}'")
+    lab.cli("sentinel", "apply", "-scope", "submit-job", "-level", "hard-mandatory", "hour", "-", given=rule)
+    try:
+        codes = [lab.call("one", "PUT", f"/v1/job/{name}/time-limit?namespace=user.one", {"MaxRunDuration": minutes * 60 * 10**9})[0] for minutes in (90, 100, 10, 50)]
+        assert [code == 200 for code in codes] == [True, False, True, True]
+    finally:
+        lab.cli("sentinel", "delete", "hour")
+        job(lab, f"stop {name}")
+
+
 def test_start_continues_a_cancelled_array(lab):
     name = lab.detach("one", f"-each '*.csv' 'touch {{}}.began; {UNTIL_GO}'")
     until("an item", (lab.home / "a.csv.began").exists)
