@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Counts the test cases of the last CTest run, and prints the reason for each skip. CTest itself sees only one result for each test program.
+"""Counts the test cases of the last CTest run, and prints the slowest programs and the reason for each skip. CTest itself sees only one result for each test program.
 
 RESULTS is the directory with ctest.xml and the JUnit reports of the test programs, which are named after their CTest entries.
 """
@@ -12,6 +12,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 RETRIES_MAX = 2
+SLOWEST_SHOWN = 15
 # How an agent, the test harness and a shell report a crash or an internal error.
 BUG = re.compile(r"nomad-lite crashed|nomad-lite: assertion failed|internal error|ended by signal|Segmentation fault|core dumped|terminate called")
 
@@ -69,6 +70,11 @@ def retryable(results: Path) -> list[str]:
     return list(failed)
 
 
+def print_slowest(results: Path) -> None:
+    times = sorted(((float(entry.get("time", 0)), entry.get("name", "")) for entry in ElementTree.parse(results / "ctest.xml").iter("testcase")), reverse=True)
+    print("Slowest:", *(f"    {seconds:6.0f} s  {name}" for seconds, name in times[:SLOWEST_SHOWN]), sep="\n")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("results", metavar="RESULTS", type=Path)
@@ -88,6 +94,7 @@ def main() -> None:
         return
     for reason, names in sorted(skips.items()):
         print(f"Skipped: {reason}", *(f"    {name}" for name in names), sep="\n")
+    print_slowest(options.results)
     failed = [case.name for case in cases if case.failed]
     for name in failed:
         print(f"Failed: {name}")
