@@ -12,7 +12,7 @@ function(nl_static_program name)
 endfunction()
 nl_static_program(nomad-lite-guardian programs/guardian_main.cc programs/journal.cc)
 nl_static_program(nomad-lite-supervisor programs/supervisor_main.cc programs/server.cc programs/agents.cc programs/tasks.cc
-  programs/adopt.cc programs/spawn.cc programs/fifo_folder.cc programs/log_stream.cc programs/journal.cc)
+  programs/adopt.cc programs/spawn.cc programs/fifo_folder.cc programs/log_stream.cc programs/journal.cc programs/peak_memory.cc)
 
 nl_module(supervisor os DEPS base LIBS Threads::Threads EXCLUDE "/programs/")
 

@@ -17,6 +17,8 @@ constexpr std::int64_t kSuggestedMillicoresStep = 100;
 constexpr std::int64_t kMillicoresTolerance = 50;
 /// A service must have run this long before less is suggested for it.
 constexpr Duration kServiceEvidenceMin = hours(1);
+/// In a shorter run, starting the task takes more CPU time than the task's own time can explain.
+constexpr double kCpuEvidenceSecondsMin = 1;
 
 std::int64_t rounded_up_to(std::int64_t value, std::int64_t step) {
     return (value + step - 1) / step * step;
@@ -129,11 +131,13 @@ void suggest_reservation(model::TaskUsageSummary& task, bool is_complete) {
                         : fmt::format("killed {} times for lack of memory", task.memory_kills);
     }
     // The CPU time of a start or of a failed run would mislead in either direction.
-    if (may_lower && task.reserved_millicores > 0) {
+    const double runs = static_cast<double>(std::max<std::int64_t>(task.completions, 1));
+    const bool knows_cpu = may_lower && task.run_seconds / runs >= kCpuEvidenceSecondsMin;
+    if (knows_cpu && task.reserved_millicores > 0) {
         task.suggested_millicores = needed_millicores(task);
         task.suggested_cpu =
             task.reserved_cpu * task.suggested_millicores / task.reserved_millicores;
-    } else if (may_lower) {
+    } else if (knows_cpu) {
         task.suggested_cpu = rounded_up_to(
             std::max<std::int64_t>(with_headroom(task.busiest_cpu), 1), kSuggestedMhzStep
         );

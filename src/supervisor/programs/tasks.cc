@@ -2,6 +2,7 @@
 // the journal before it is reaped, and told to every agent until one has acknowledged it.
 
 #include "supervisor/programs/held.h"
+#include "supervisor/programs/peak_memory.h"
 #include "supervisor/programs/server.h"
 #include "supervisor/programs/spawn.h"
 
@@ -9,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
@@ -230,6 +232,8 @@ void Server::finish(Task& task, ExitInfo exit) {
     task.state = Task::State::Exited;
     exit = machine_ends != 0 || task.is_interrupted ? exit_unknown() : std::move(exit);
     exit.id = task.id;
+    // The kernel has reported only the largest process.
+    exit.max_rss_kb = std::max(exit.max_rss_kb, peak_memory_kb(task.cgroups));
     task.exit = std::move(exit);
     remove_cgroups(std::exchange(task.cgroups, {}));
     if (task.destroy) {
