@@ -198,8 +198,13 @@ void enter_directory(int fault_pipe) {
     if (!is_origin && !found.matches({submitted[0], submitted[1]})) {
         refuse("use", "it is not shared with the submitter's machine", lacks_file_system());
     }
-    // A directory that has files may have been moved to another disk on purpose.
-    if (found.inode != submitted[0] && lacks_file_system() && is_working_directory_empty()) {
+    // A directory that has files may have been moved to another disk on purpose. It has then taken
+    // its proof along, which an old copy below a missing mount lacks.
+    const auto is_old_copy = [] {
+        return has_setting(kProof) && access(setting(kProof), F_OK) != 0;
+    };
+    if (found.inode != submitted[0] && lacks_file_system() &&
+        (is_working_directory_empty() || is_old_copy())) {
         refuse("use", "its file system is not mounted", true);
     }
 }
