@@ -7,6 +7,7 @@ namespace {
 
 constexpr std::string_view kProblemPrefix = "unique.problem.";
 constexpr std::string_view kDiskFullAttribute = "nomad_lite.disk_full";
+constexpr std::string_view kUncheckedAttribute = "nomad_lite.health_check_fails";
 /// Attributes are displayed in tables, so they must not contain line breaks.
 constexpr std::string_view kFixSeparator = " && ";
 
@@ -23,6 +24,8 @@ StringMap problems_to_attributes(const std::vector<NodeProblem>& problems) {
         }
         if (problem.name == kDiskFullProblem) {
             out.emplace(kDiskFullAttribute, "true");
+        } else if (problem.name == kHealthCheckProblem) {
+            out.emplace(kUncheckedAttribute, "true");
         }
     }
     return out;
@@ -46,6 +49,10 @@ std::vector<NodeProblem> problems_from_attributes(const StringMap& attributes) {
 
 bool has_full_disk(const StringMap& attributes) {
     return attributes.contains(kDiskFullAttribute);
+}
+
+bool refuses_batch_work(const StringMap& attributes) {
+    return has_full_disk(attributes) || attributes.contains(kUncheckedAttribute);
 }
 
 }  // namespace nl::model

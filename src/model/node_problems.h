@@ -24,6 +24,11 @@ struct NodeProblem {
 };
 
 inline constexpr const char* kDiskFullProblem = "disk-full";
+inline constexpr const char* kCardsProblem = "gpus";
+/// The administrator's check fails, or is a warning until it has first run.
+inline constexpr const char* kHealthCheckProblem = "health-check";
+/// The reason in placement metrics.
+inline constexpr const char* kHealthCheckPhrase = "the node's health check has not passed";
 /// The reason in placement metrics.
 inline constexpr const char* kDiskFullPhrase = "the node's disk is nearly full";
 
@@ -32,5 +37,8 @@ std::vector<NodeProblem> problems_from_attributes(const StringMap& attributes);
 
 /// Returns true if the node must get no new allocations. This is part of its computed class.
 bool has_full_disk(const StringMap& attributes);
+
+/// Returns true if the node must get no new batch work. This is part of its computed class too.
+bool refuses_batch_work(const StringMap& attributes);
 
 }  // namespace nl::model

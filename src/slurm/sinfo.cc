@@ -84,7 +84,7 @@ std::string reason_of_node(const Node& node) {
     if (!node.is_up) {
         return "Not responding";
     }
-    return node.is_draining && !node.reason.empty() ? node.reason : "none";
+    return node.reason.empty() ? "none" : node.reason;
 }
 
 std::string user_of_reason(Group group) {
@@ -180,7 +180,7 @@ Result<void> select_node_states(const Options& options, std::vector<Node>& nodes
                    (word == "drain" && node.is_draining);
         });
         return (!wanted.empty() && !has_state) || options.has(node.is_up ? "dead" : "responding") ||
-               (options.has("list-reasons") && !is_unavailable(node));
+               (options.has("list-reasons") && !is_unavailable(node) && node.reason.empty());
     });
     return {};
 }

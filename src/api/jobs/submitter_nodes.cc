@@ -2,6 +2,7 @@
 
 #include "api/handling/access.h"
 #include "model/allocation/device_share.h"
+#include "model/node_problems.h"
 #include "model/runs/steps.h"
 #include "model/runs/submission.h"
 #include "model/runs/submitter.h"
@@ -121,6 +122,20 @@ void add_ineligible_reason(const model::Node& node, model::SubmitterNode& out) {
     out.ineligible_time = latest->timestamp.unix_ns;
 }
 
+/// An administrator's own reason comes first.
+void add_fault_reason(const model::Node& node, model::SubmitterNode& out) {
+    for (const model::NodeProblem& problem : model::problems_from_attributes(node.attributes)) {
+        const bool is_check = problem.name == model::kHealthCheckProblem;
+        if (!problem.is_error || (!is_check && problem.name != model::kCardsProblem)) {
+            continue;
+        }
+        if (!out.ineligible) {
+            out.ineligible_reason = problem.message.substr(0, problem.message.find(". "));
+        }
+        out.ineligible = out.ineligible || is_check;
+    }
+}
+
 /// Adds the node's cores, and the resources that its services leave to batch work.
 void add_batch_capacity(
     const model::Node& node, const Context& context, model::SubmitterNode& out
@@ -185,6 +200,7 @@ std::vector<model::SubmitterNode> submitter_nodes(const Context& context) {
         add_batch_capacity(node, context, nodes.back());
         add_node_use(node, context, limits, nodes.back());
         add_ineligible_reason(node, nodes.back());
+        add_fault_reason(node, nodes.back());
     }
     return nodes;
 }

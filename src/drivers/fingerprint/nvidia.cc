@@ -15,6 +15,8 @@
 #include <charconv>
 #include <map>
 #include <memory>
+#include <mutex>
+#include <set>
 #include <sstream>
 #include <utility>
 
@@ -45,7 +47,7 @@ constexpr const char* kInstanceNodes = "/proc/driver/nvidia-caps/mig-minors";
 struct NvidiaBlock {
     bool enabled{true};
     std::vector<std::string> ignored_gpu_ids;
-    /// Ignored, because GPUs are detected when the agent starts.
+    /// Ignored, because the node chooses when it scans the GPUs.
     std::string fingerprint_period;
     NL_FIELDS(NvidiaBlock, (1, enabled), (2, ignored_gpu_ids), (3, fingerprint_period))
 };
@@ -56,7 +58,23 @@ public:
     /// Calls the NVML function `name`. Returns true if it exists and succeeds.
     template <class... Args>
     bool call(const char* name, Args... args) const {
-        return library_.call(name, {argument(args)...});
+        return status(name, args...) == 0;
+    }
+    /// Returns NVML's code, or nothing if the helper has failed.
+    template <class... Args>
+    std::optional<int> status(const char* name, Args... args) const {
+        const std::optional<int> code = library_.call(name, {argument(args)...});
+        has_helper_failed_ = has_helper_failed_ || !code;
+        return code;
+    }
+    bool has_helper_failed() const { return has_helper_failed_; }
+    /// An error that an application has caused gives neither of these codes.
+    bool is_broken(NvmlDevice device) const {
+        constexpr int kGpuIsLost = 15;
+        constexpr int kResetRequired = 16;
+        NvmlMemory memory{};
+        const int code = status("nvmlDeviceGetMemoryInfo", device, &memory).value_or(0);
+        return code == kGpuIsLost || code == kResetRequired;
     }
     std::string driver_version() const {
         char out[kTextBytes] = {};
@@ -88,6 +106,7 @@ private:
     }
 
     NvmlLibrary library_;
+    mutable bool has_helper_failed_ = false;
     bool ready_ = call("nvmlInit_v2");
 };
 
@@ -186,22 +205,56 @@ void add_instance_nodes(
     }
 }
 
+/// Connects the scans with the starts of tasks, which run on other threads.
+struct ScannedCards {
+    std::mutex mutex;
+    /// A task's variable may name other cards, which are its own business.
+    std::set<std::string> ids;
+    std::uint64_t missing_reports = 0;
+};
+
+ScannedCards& scanned_cards() {
+    // It is never destroyed, because a scan may outlive main().
+    static auto* const cards = new ScannedCards;
+    return *cards;
+}
+
+Result<void> check_card_is_there(const Nvml& nvml, const std::string& uuid) {
+    NvmlDevice device{};
+    const std::optional<int> code =
+        nvml.ready() ? nvml.status("nvmlDeviceGetHandleByUUID", std::string_view(uuid), &device)
+                     : 1;
+    const bool is_unreadable = nvml.has_helper_failed() || code == kNvmlMissing;
+    if (is_unreadable || (code == 0 && !nvml.is_broken(device))) {
+        return {};
+    }
+    const std::lock_guard lock(scanned_cards().mutex);
+    if (!scanned_cards().ids.contains(uuid)) {
+        return {};
+    }
+    ++scanned_cards().missing_reports;
+    return fail(ErrorCode::Unavailable, "the GPU {} is missing or broken", uuid);
+}
+
 }  // namespace
 
-Result<std::vector<model::NodeDeviceResource>> find_nvidia_devices(const ValueMap& block) {
+std::uint64_t missing_card_reports() {
+    const std::lock_guard lock(scanned_cards().mutex);
+    return scanned_cards().missing_reports;
+}
+
+Result<CardScan> find_nvidia_devices(const ValueMap& block) {
     NL_TRY(
         const NvidiaBlock config, read_config<NvidiaBlock>("plugin \"nomad-device-nvidia\"", block)
     );
     std::map<std::string, model::NodeDeviceResource> by_name;
-    std::vector<model::NodeDeviceResource> out;
+    CardScan out{.is_enabled = config.enabled, .ignored = config.ignored_gpu_ids};
     if (!config.enabled) {
         return out;
     }
     const Nvml nvml;
     unsigned count = 0;
-    if (!nvml.ready() || !nvml.call("nvmlDeviceGetCount_v2", &count)) {
-        return out;
-    }
+    out.has_driver = nvml.ready() && nvml.call("nvmlDeviceGetCount_v2", &count);
     for (unsigned i = 0; i < count; ++i) {
         NvmlDevice card{};
         if (!nvml.call("nvmlDeviceGetHandleByIndex_v2", i, &card)) {
@@ -224,7 +277,8 @@ Result<std::vector<model::NodeDeviceResource>> find_nvidia_devices(const ValueMa
             }
             model::NodeDevice instance;
             instance.id = uuid;
-            instance.healthy = true;
+            instance.healthy = !nvml.is_broken(unit.card);
+            instance.health_description = instance.healthy ? "" : "its driver reports it as broken";
             NvmlPci pci{};
             if (nvml.call("nvmlDeviceGetPciInfo_v3", unit.card, &pci)) {
                 instance.locality.ensure().pci_bus_id = pci.bus_id;
@@ -232,8 +286,15 @@ Result<std::vector<model::NodeDeviceResource>> find_nvidia_devices(const ValueMa
             group.instances.push_back(std::move(instance));
         }
     }
+    if (nvml.has_helper_failed()) {
+        return fail(ErrorCode::Unavailable, "NVIDIA's management library has not responded");
+    }
+    const std::lock_guard lock(scanned_cards().mutex);
     for (auto& [name, group] : by_name) {
-        out.push_back(std::move(group));
+        for (const model::NodeDevice& card : group.instances) {
+            scanned_cards().ids.insert(card.id);
+        }
+        out.devices.push_back(std::move(group));
     }
     return out;
 }
@@ -262,15 +323,12 @@ GpuReader open_nvidia_reader() {
     };
 }
 
-std::vector<std::string> nvidia_device_nodes(const std::string& cards) {
+Result<std::vector<std::string>> nvidia_device_nodes(const std::string& cards) {
     std::vector<std::string> out;
     if (!cards.starts_with("GPU-") && !cards.starts_with("MIG-")) {
         return out;
     }
     const Nvml nvml;
-    if (!nvml.ready()) {
-        return out;
-    }
     const auto add = [&](const std::string& node) {
         if (std::ranges::find(out, node) == out.end()) {
             out.push_back(node);
@@ -280,8 +338,10 @@ std::vector<std::string> nvidia_device_nodes(const std::string& cards) {
         const std::size_t comma = std::min(cards.find(',', at), cards.size());
         const std::string uuid = cards.substr(at, comma - at);
         at = comma + 1;
+        NL_TRY_VOID(check_card_is_there(nvml, uuid));
         NvmlDevice device{};
-        if (!nvml.call("nvmlDeviceGetHandleByUUID", std::string_view(uuid), &device)) {
+        if (!nvml.ready() ||
+            !nvml.call("nvmlDeviceGetHandleByUUID", std::string_view(uuid), &device)) {
             continue;
         }
         NvmlDevice card = device;

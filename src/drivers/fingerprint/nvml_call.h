@@ -9,6 +9,8 @@ namespace nl::drivers {
 
 inline constexpr std::size_t kNvmlArgumentsMax = 3;
 inline constexpr std::size_t kNvmlBufferBytes = 128;
+/// The library or the function does not exist.
+inline constexpr int kNvmlMissing = -1;
 
 struct NvmlCall {
     struct Argument {
@@ -19,8 +21,8 @@ struct NvmlCall {
     };
     char function[64];
     Argument arguments[kNvmlArgumentsMax];
-    /// Set in the response if the function exists and succeeded.
-    bool succeeded;
+    /// In the response, NVML's return code, which is 0 for a success, or kNvmlMissing.
+    int status;
 };
 
 }  // namespace nl::drivers

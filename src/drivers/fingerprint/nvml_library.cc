@@ -66,8 +66,9 @@ NvmlLibrary::~NvmlLibrary() {
     }
 }
 
-bool NvmlLibrary::call(std::string_view function, std::initializer_list<NvmlArgument> arguments)
-    const {
+std::optional<int> NvmlLibrary::call(
+    std::string_view function, std::initializer_list<NvmlArgument> arguments
+) const {
     NvmlCall call{};
     NL_ASSERT(function.size() < sizeof call.function && arguments.size() <= kNvmlArgumentsMax);
     function.copy(call.function, function.size());
@@ -82,16 +83,16 @@ bool NvmlLibrary::call(std::string_view function, std::initializer_list<NvmlArgu
         TEMP_FAILURE_RETRY(::recv(socket_, &call, sizeof call, 0)) != sizeof call) {
         // A late response must not be matched with the next call.
         ::shutdown(socket_, SHUT_RDWR);
-        return false;
+        return std::nullopt;
     }
     const NvmlCall::Argument* answered = call.arguments;
     for (const NvmlArgument& argument : arguments) {
-        if (call.succeeded && argument.result != nullptr) {
+        if (call.status == 0 && argument.result != nullptr) {
             std::memcpy(argument.result, answered->buffer, argument.result_bytes);
         }
         ++answered;
     }
-    return call.succeeded;
+    return call.status;
 }
 
 }  // namespace nl::drivers

@@ -7,6 +7,7 @@
 #include <sys/types.h>
 
 #include <initializer_list>
+#include <optional>
 #include <string_view>
 
 namespace nl::drivers {
@@ -26,8 +27,11 @@ public:
     NvmlLibrary& operator=(const NvmlLibrary&) = delete;
     ~NvmlLibrary();
 
-    /// Calls an NVML function. Returns false if it is missing, fails or times out.
-    bool call(std::string_view function, std::initializer_list<NvmlArgument> arguments) const;
+    /// Calls an NVML function, and returns NvmlCall::status. Returns nothing if the helper has not
+    /// started, has died or has timed out, and then for every later call.
+    std::optional<int> call(
+        std::string_view function, std::initializer_list<NvmlArgument> arguments
+    ) const;
 
 private:
     int socket_ = -1;

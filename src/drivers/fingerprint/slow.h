@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/value.h"
+#include "drivers/fingerprint/card_inventory.h"
 #include "model/node.h"
 
 #include <string>
@@ -13,14 +14,17 @@
 
 namespace nl::drivers {
 
-/// Devices by vendor, type and model; empty without the library or a card. `block` is plugin
-/// "nomad-device-nvidia" { config { enabled, ignored_gpu_ids } }. Errors: InvalidArgument (the
-/// block).
-Result<std::vector<model::NodeDeviceResource>> find_nvidia_devices(const ValueMap& block = {});
+/// `block` is plugin "nomad-device-nvidia" { config { enabled, ignored_gpu_ids } }. Errors:
+/// InvalidArgument (the block), and Unavailable if the library has not responded, which says nothing
+/// about the cards.
+Result<CardScan> find_nvidia_devices(const ValueMap& block = {});
 /// The device nodes that a program needs for these cards or instances of cards
-/// ("GPU-...,MIG-..."): each one's own and those that all share. Empty without cards or without the
-/// library; blocks for a moment.
-std::vector<std::string> nvidia_device_nodes(const std::string& cards);
+/// ("GPU-...,MIG-..."): each one's own and those that all share. Empty without cards; blocks for a
+/// moment. Errors: Unavailable if a card that an earlier scan has found is lost, which also
+/// counts in missing_card_reports().
+Result<std::vector<std::string>> nvidia_device_nodes(const std::string& cards);
+/// Grows whenever a task has found its card missing, so that the cards can be scanned at once.
+std::uint64_t missing_card_reports();
 
 /// platform.<cloud>.* and unique.platform.<cloud>.*, as Nomad names them; empty elsewhere. `wanted`
 /// names clouds to ask though the firmware does not name them ("env_aws", "env_gce", "env_azure",

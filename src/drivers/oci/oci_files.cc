@@ -106,7 +106,8 @@ Result<std::vector<OciDevice>> devices_of_task(const client::TaskSpec& task) {
         out.push_back(std::move(one));
     }
     if (const auto cards = task.env.find("NVIDIA_VISIBLE_DEVICES"); cards != task.env.end()) {
-        for (const std::string& path : nvidia_device_nodes(cards->second)) {
+        NL_TRY(const std::vector<std::string> paths, nvidia_device_nodes(cards->second));
+        for (const std::string& path : paths) {
             NL_TRY(OciDevice one, device_of_node({.host_path = path}));
             out.push_back(std::move(one));
         }

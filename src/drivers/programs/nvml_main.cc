@@ -29,11 +29,13 @@ extern "C" NL_ENTRY [[noreturn]] void nl_start() {
     };
     void* library = ::dlopen("libnvidia-ml.so.1", RTLD_NOW);
     NvmlCall call;
-    while (library != nullptr && ::read(STDIN_FILENO, &call, sizeof call) == sizeof call) {
-        const auto function = reinterpret_cast<Function>(::dlsym(library, call.function));
+    while (::read(STDIN_FILENO, &call, sizeof call) == sizeof call) {
+        const auto function = reinterpret_cast<Function>(
+            library == nullptr ? nullptr : ::dlsym(library, call.function)
+        );
         auto& [first, second, third] = call.arguments;
-        call.succeeded =
-            function != nullptr && function(given(first), given(second), given(third)) == 0;
+        call.status = function == nullptr ? nl::drivers::kNvmlMissing
+                                          : function(given(first), given(second), given(third));
         if (::write(STDIN_FILENO, &call, sizeof call) != sizeof call) {
             break;
         }

@@ -85,7 +85,11 @@ std::string SubmitterLimits::cgroup_of(const client::TaskId& id, std::string_vie
     return mount + oci_cgroups_path(root_, id);
 }
 
-void SubmitterLimits::apply(const client::TaskSpec& task, supervisor::SpawnSpec& launcher) const {
+void SubmitterLimits::apply(
+    const client::TaskSpec& task,
+    const std::vector<std::string>& hidden_gpus,
+    supervisor::SpawnSpec& launcher
+) const {
     launcher.oom_score_adj = kItemOomScoreAdj;
     add_launcher_setting(launcher, launcher::kCores, fmt::format("{}", fmt::join(task.cores, " ")));
     // The supervisor ignores a failure to set this. On v1, no process could enter the cgroup then.
@@ -109,11 +113,13 @@ void SubmitterLimits::apply(const client::TaskSpec& task, supervisor::SpawnSpec&
         }
     }
     if (limits_devices_) {
-        limit_gpus(task, launcher);
+        limit_gpus(task, hidden_gpus, launcher);
     }
 }
 
-StringMap SubmitterLimits::variables(const client::TaskSpec& task) const {
+StringMap SubmitterLimits::variables(
+    const client::TaskSpec& task, const std::vector<std::string>& hidden_gpus
+) const {
     StringMap out = task.env;
     const auto listed = task.env.find("NVIDIA_VISIBLE_DEVICES");
     const std::string cards = listed == task.env.end() ? "" : listed->second;
@@ -121,10 +127,8 @@ StringMap SubmitterLimits::variables(const client::TaskSpec& task) const {
     std::vector<std::size_t> numbers;
     std::vector<std::string> own =
         limits_devices_ ? nvidia_gpu_files() : std::vector<std::string>();
-    if (!own.empty()) {
-        for (const std::string& hidden : unassigned_gpu_files(task)) {
-            std::erase(own, hidden);
-        }
+    for (const std::string& hidden : hidden_gpus) {
+        std::erase(own, hidden);
     }
     const auto is_partition = [](const std::string& file) { return file.contains("nvidia-cap"); };
     if (!cards.contains("MIG-") && std::ranges::none_of(own, is_partition)) {
@@ -164,25 +168,30 @@ void SubmitterLimits::limit_memory(const client::TaskSpec& task, supervisor::Spa
     require_cgroup_setting(launcher, cgroup + "/memory.swappiness", "0");
 }
 
-std::vector<std::string> SubmitterLimits::unassigned_gpu_files(const client::TaskSpec& task) const {
+Result<std::vector<std::string>> SubmitterLimits::unassigned_gpu_files(const client::TaskSpec& task
+) const {
     std::vector<std::string> files = nvidia_gpu_files();
     files.insert(files.end(), declared_gpu_files_.begin(), declared_gpu_files_.end());
     for (const client::TaskDevice& device : task.devices) {
         std::erase(files, device.host_path);
     }
     if (const auto cards = task.env.find("NVIDIA_VISIBLE_DEVICES"); cards != task.env.end()) {
-        for (const std::string& file : nvidia_device_nodes(cards->second)) {
+        NL_TRY(const std::vector<std::string> own, nvidia_device_nodes(cards->second));
+        for (const std::string& file : own) {
             std::erase(files, file);
         }
     }
     return files;
 }
 
-void SubmitterLimits::limit_gpus(const client::TaskSpec& task, supervisor::SpawnSpec& launcher)
-    const {
+void SubmitterLimits::limit_gpus(
+    const client::TaskSpec& task,
+    const std::vector<std::string>& hidden_gpus,
+    supervisor::SpawnSpec& launcher
+) const {
     const std::string cgroup = cgroup_of(task.id, "devices");
     std::string numbers;
-    for (const std::string& file : unassigned_gpu_files(task)) {
+    for (const std::string& file : hidden_gpus) {
         struct stat device{};
         if (::stat(file.c_str(), &device) != 0 || !S_ISCHR(device.st_mode)) {
             continue;

@@ -18,18 +18,29 @@ public:
 
     /// Names the limits that this agent cannot enforce, separated by commas.
     std::string unenforced() const;
+    /// Returns the device files of the GPUs that the task was not given. It blocks. Errors: one of
+    /// its own cards is lost.
+    Result<std::vector<std::string>> unassigned_gpu_files(const client::TaskSpec& task) const;
     /// Adds the task's further cgroups, and the settings with which the launcher limits them.
-    void apply(const client::TaskSpec& task, supervisor::SpawnSpec& launcher) const;
+    void apply(
+        const client::TaskSpec& task,
+        const std::vector<std::string>& hidden_gpus,
+        supervisor::SpawnSpec& launcher
+    ) const;
     /// Returns the task's variables, with a kCudaVariable that fits the cards that it can open.
-    StringMap variables(const client::TaskSpec& task) const;
+    StringMap variables(const client::TaskSpec& task, const std::vector<std::string>& hidden_gpus)
+        const;
     /// Adds those cgroups of a running task.
     void join(const client::TaskId& id, supervisor::SpawnSpec& process) const;
 
 private:
     std::string cgroup_of(const client::TaskId& id, std::string_view controller) const;
-    std::vector<std::string> unassigned_gpu_files(const client::TaskSpec& task) const;
     void limit_memory(const client::TaskSpec& task, supervisor::SpawnSpec& launcher) const;
-    void limit_gpus(const client::TaskSpec& task, supervisor::SpawnSpec& launcher) const;
+    void limit_gpus(
+        const client::TaskSpec& task,
+        const std::vector<std::string>& hidden_gpus,
+        supervisor::SpawnSpec& launcher
+    ) const;
 
     CgroupRoot root_;
     bool limits_memory_;

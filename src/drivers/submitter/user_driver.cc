@@ -197,7 +197,12 @@ private:
             error.message.insert(0, fmt::format("on node {}, ", task.node_name));
             tell({ticket, task.id, client::StartFailed{std::move(error), false, is_node_fault}});
         };
-        Result<supervisor::SpawnSpec> spec = launcher_of(task);
+        const auto hidden_gpus = item_limits_.unassigned_gpu_files(task);
+        if (!hidden_gpus) {
+            refuse(hidden_gpus.error(), true);
+            return;
+        }
+        Result<supervisor::SpawnSpec> spec = launcher_of(task, *hidden_gpus);
         if (!spec) {
             refuse(std::move(spec.error()), false);
             return;
@@ -222,7 +227,9 @@ private:
         );
     }
 
-    Result<supervisor::SpawnSpec> launcher_of(const client::TaskSpec& task) {
+    Result<supervisor::SpawnSpec> launcher_of(
+        const client::TaskSpec& task, const std::vector<std::string>& hidden_gpus
+    ) {
         NL_TRY(UserTaskConfig config, read_config<UserTaskConfig>("driver user", task.config));
         supervisor::SpawnSpec spec;
         spec.cwd = "/";
@@ -249,14 +256,16 @@ private:
             );
         }
         const SubmitterLimits& limits = task.item_weight > 0 ? item_limits_ : dedicated_limits_;
-        limits.apply(task, spec);
+        limits.apply(task, hidden_gpus, spec);
         weights_.apply(task, spec);
         if (task.item_weight > 0) {
             copy_parent_limits(tasks().cgroups(), task.id, spec);
         }
         set_log_files(task, spec);
         spec.has_lazy_logs = true;
-        NL_TRY_VOID(add_submitter_variables(config.environment, limits.variables(task), spec));
+        NL_TRY_VOID(
+            add_submitter_variables(config.environment, limits.variables(task, hidden_gpus), spec)
+        );
         config.args.insert(config.args.begin(), config.shell.begin(), config.shell.end());
         NL_TRY_VOID(set_command("launch", config.args, spec));
         return spec;

@@ -31,7 +31,7 @@ std::int64_t items_per_core_limit(
     const auto takes_items = [&](const model::Node& node) {
         return node.status == model::NodeStatus::Ready &&
                node.scheduling_eligibility == model::NodeEligibility::Eligible &&
-               !model::has_full_disk(node.attributes) && feasibility.check(node) == nullptr;
+               !model::refuses_batch_work(node.attributes) && feasibility.check(node) == nullptr;
     };
     std::int64_t cores = 0;
     for (const model::Node& node : snapshot.nodes()) {

@@ -162,6 +162,11 @@ void Placer::find_feasible(Pass& pass) {
             static const std::string kReason = model::kDiskFullPhrase;
             pass.class_why[c] = &kReason;
         }
+        if (pass.class_why[c] == nullptr && !is_backup && job_.type.ends_with("batch") &&
+            model::refuses_batch_work(example.attributes)) {
+            static const std::string kReason = model::kHealthCheckPhrase;
+            pass.class_why[c] = &kReason;
+        }
         class_ok[c] = pass.class_why[c] == nullptr ? 1 : 0;
     }
     pass.feasible.resize(n);

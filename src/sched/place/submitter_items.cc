@@ -92,7 +92,7 @@ bool has_only_faulty_nodes(const state::Snapshot& snapshot, const model::Job& jo
             asked.memory_mb <= candidates.columns.memory[i] &&
             asked.disk_mb <= candidates.columns.disk[i] &&
             NodeUse(node).assign(group, state::group_resources(group), regexes, rng).has_value();
-        if (!is_large_enough || model::has_full_disk(node.attributes) ||
+        if (!is_large_enough || model::refuses_batch_work(node.attributes) ||
             feasibility.check(node) != nullptr) {
             continue;
         }

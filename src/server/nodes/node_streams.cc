@@ -264,6 +264,7 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
     state::commands::NodeRegister command;
     if (known == nullptr || known->status != model::NodeStatus::Ready ||
         (model::has_full_disk(known->attributes) && !model::has_full_disk(node.attributes)) ||
+        (model::refuses_batch_work(known->attributes) && !model::refuses_batch_work(node.attributes)) ||
         gains_csi_plugin(*known, node) || retries_system_jobs) {
         model::Node after = node;
         if (known != nullptr) {

@@ -1,10 +1,12 @@
 #include "agent/node/parts/node_facts.h"
 
 #include "agent/config/client_options.h"
+#include "agent/node/parts/health_check.h"
 #include "agent/node/parts/problem_monitor.h"
 #include "drivers/fingerprint/declared_devices.h"
 #include "drivers/fingerprint/slow.h"
 #include "io/clock.h"
+#include "io/files.h"
 #include "io/log.h"
 #include "model/agent_service.h"
 #include "model/node_shutdown.h"
@@ -15,6 +17,9 @@
 
 namespace nl::agent {
 namespace {
+
+/// In the state directory. Earlier releases ignore it.
+constexpr const char* kCardInventoryFile = "/gpus";
 
 std::vector<std::string> denied_fingerprints(const ClientConfig& config) {
     std::vector<std::string> denied;
@@ -68,11 +73,29 @@ Result<void> NodeFingerprinter::open(const Publisher* publisher, const NodeDns& 
     };
     monitor_ = std::make_shared<ProblemMonitor>(std::move(monitor));
     problem_attributes_ = monitor_->initial_attributes();
+    const Bytes stored = io::read_file(setup_->state_dir + kCardInventoryFile).value_or("");
+    card_inventory_ = decode<drivers::CardInventory>(stored).value_or(drivers::CardInventory{});
+    NL_TRY(HealthCheck::Options check, HealthCheck::read_options(setup_->options.config.options));
+    if (!check.program.empty()) {
+        health_problem_ = HealthCheck::pending();
+        const auto report = [this](const std::optional<model::NodeProblem>& problem) {
+            loop_->post([this, problem] {
+                if (std::exchange(health_problem_, problem) != problem) {
+                    io::log_info("client", "{}", problem ? problem->message : "the health check passes");
+                    publish_fingerprint();
+                }
+            });
+        };
+        health_check_ = std::make_shared<HealthCheck>(std::move(check), report);
+    }
     return {};
 }
 
 void NodeFingerprinter::start() {
     monitor_->start();
+    if (health_check_) {
+        health_check_->start();
+    }
     fingerprint_thread_ = std::thread([this] { run_slow_fingerprints(); });
 }
 
@@ -80,6 +103,10 @@ void NodeFingerprinter::stop() {
     if (monitor_) {
         monitor_->stop();
     }
+    if (health_check_) {
+        health_check_->stop();
+    }
+    card_monitor_.stop();
     if (fingerprint_thread_.joinable()) {
         fingerprint_thread_.join();
     }
@@ -88,25 +115,52 @@ void NodeFingerprinter::stop() {
 void NodeFingerprinter::run_slow_fingerprints() {
     StringMap found = drivers_->registry().network().attributes();
     const auto nvidia = setup_->options.plugins.find("nomad-device-nvidia");
-    auto found_cards = drivers::find_nvidia_devices(
-        nvidia == setup_->options.plugins.end() ? ValueMap{} : nvidia->second.config
-    );
+    const ValueMap block = nvidia == setup_->options.plugins.end() ? ValueMap{} : nvidia->second.config;
+    const Result<drivers::CardScan> found_cards = drivers::find_nvidia_devices(block);
     if (!found_cards) {
         io::log_warn("client", "{}", found_cards.error().message);
     }
-    std::vector<model::NodeDeviceResource> cards =
-        std::move(found_cards).value_or(std::vector<model::NodeDeviceResource>{});
     std::vector<std::string> clouds;
     for (const auto& [name, block] : setup_->options.config.fingerprint) {
         clouds.push_back(name);
     }
     found.merge(drivers::cloud_attributes(clouds, denied_fingerprints(setup_->options.config)));
     found.merge(storage_->secret_plugins().attributes());
-    loop_->post([this, more = std::move(found), devices = std::move(cards)] {
+    loop_->post([this, more = std::move(found), found_cards] {
         more_attributes_ = more;
-        devices_ = devices;
+        if (found_cards) {
+            apply_card_scan(*found_cards);
+        }
         publish_fingerprint();
     });
+    card_monitor_.start(block, [this](const drivers::CardScan& scan) {
+        loop_->post([this, scan] {
+            if (apply_card_scan(scan)) {
+                publish_fingerprint();
+            }
+        });
+    });
+}
+
+bool NodeFingerprinter::apply_card_scan(const drivers::CardScan& scan) {
+    const StringMap& meta = loop_->node().node().meta;
+    const auto accepted = meta.find(drivers::kAcceptedCardLossKey);
+    const std::uint64_t revision = card_inventory_.revision;
+    drivers::CardReport report =
+        drivers::review_cards(card_inventory_, scan, accepted == meta.end() ? "" : accepted->second);
+    if (card_inventory_.revision != revision) {
+        const std::string file = setup_->state_dir + kCardInventoryFile;
+        if (const auto saved = io::write_file_atomic(file, encode(card_inventory_)); !saved) {
+            io::log_warn("client", "cannot record the node's GPUs: {}", saved.error().message);
+        }
+    }
+    if (report.problem && report.problem != cards_.problem) {
+        io::log_warn("client", "{}", report.problem->message);
+    }
+    card_monitor_.set_has_fault(report.problem.has_value());
+    const bool has_changed = report.problem != cards_.problem || report.devices != cards_.devices;
+    cards_ = std::move(report);
+    return has_changed;
 }
 
 void NodeFingerprinter::set_vault_attributes(StringMap attributes) {
@@ -144,6 +198,11 @@ void NodeFingerprinter::publish_fingerprint() {
         out.attributes.merge(publisher_->attributes());
     }
     out.attributes.insert(problem_attributes_.begin(), problem_attributes_.end());
+    for (const auto& problem : {cards_.problem, health_problem_}) {
+        if (problem) {
+            out.attributes.merge(model::problems_to_attributes({*problem}));
+        }
+    }
     if (is_shutting_down_) {
         out.attributes[model::kShuttingDownAttribute] = "true";
     }
@@ -152,7 +211,7 @@ void NodeFingerprinter::publish_fingerprint() {
         out.attributes.insert_or_assign("nomad.service_discovery", "false");
     }
     auto& devices = out.node_resources.ensure().devices;
-    devices = devices_;
+    devices = cards_.devices;
     devices.insert(devices.end(), configured_devices_.begin(), configured_devices_.end());
     loop_->handle(client::FactsChanged{std::move(out)});
 }

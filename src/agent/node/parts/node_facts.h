@@ -5,6 +5,7 @@
 // The node's loop, the drivers and the secret plugins must remain valid until stop(). The owner
 // calls open(), start() and stop().
 
+#include "agent/node/parts/card_monitor.h"
 #include "agent/node/parts/node_dns.h"
 #include "agent/node/parts/node_drivers.h"
 #include "agent/node/parts/node_loop.h"
@@ -18,6 +19,7 @@
 
 namespace nl::agent {
 
+class HealthCheck;
 class ProblemMonitor;
 
 class NodeFingerprinter {
@@ -48,6 +50,8 @@ public:
 
 private:
     void run_slow_fingerprints();
+    /// Returns true if the fingerprint has changed. Call on the loop.
+    bool apply_card_scan(const drivers::CardScan& scan);
 
     const NodeSetup* setup_;
     NodeLoop* loop_;
@@ -58,11 +62,16 @@ private:
     std::vector<model::NodeDeviceResource> configured_devices_;
     std::thread fingerprint_thread_;
     std::shared_ptr<ProblemMonitor> monitor_;
+    CardMonitor card_monitor_;
+    /// Null unless one is configured.
+    std::shared_ptr<HealthCheck> health_check_;
 
     // Accessed only on the loop.
     /// The results of the slow fingerprints.
     StringMap more_attributes_;
-    std::vector<model::NodeDeviceResource> devices_;
+    drivers::CardInventory card_inventory_;
+    drivers::CardReport cards_;
+    std::optional<model::NodeProblem> health_problem_;
     StringMap vault_attributes_;
     StringMap network_attributes_;
     StringMap problem_attributes_;
