@@ -39,6 +39,7 @@ void LeaderLifecycle::open(ApiBackend& backend) {
         parts.report = [this](std::vector<server::Condition> conditions) {
             parts_.contexts.report("receivers", std::move(conditions));
         };
+        parts.own_conditions_file = options.path("conditions.json");
         notifications_ = std::make_unique<NotificationHost>(options.receivers, std::move(parts));
         notifications_->start(parts_.consensus.applier().snapshot());
     }

@@ -3,9 +3,11 @@
 #include "api/verdicts/conditions.h"
 #include "base/contain.h"
 #include "io/clock.h"
+#include "io/files.h"
 #include "io/log.h"
 #include "state/queries/items.h"
 #include "telemetry/registry.h"
+#include "wire/json.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -23,6 +25,11 @@ constexpr Duration kRecordRetry = seconds(1);
 constexpr std::int64_t kWatchTimeDivisor = 10;
 /// A receiver that fails for a shorter time gets its messages with the first retries.
 constexpr Duration kReceiverFailsAfter = seconds(30);
+
+struct SavedConditions {
+    StringMap items;
+    NL_FIELDS(SavedConditions, (1, items))
+};
 
 bool may_concern(const state::AllocChange& change, const state::Snapshot& snapshot) {
     if (change.rollout_failed) {
@@ -94,6 +101,11 @@ NotificationHost::NotificationHost(std::vector<ReceiverSettings> receivers, Part
 void NotificationHost::start(const state::Snapshot& snapshot) {
     finder_.begin(snapshot);
     own_plan_.lead({}, Index{}, io::now(), io::wall_now());
+    if (const auto json = io::read_file(parts_.own_conditions_file)) {
+        saved_own_conditions_ =
+            wire::from_json<SavedConditions>(*json).value_or(SavedConditions{}).items;
+        own_conditions_.load(saved_own_conditions_, io::now());
+    }
     loop_.start();
     for (const auto& receiver : receivers_) {
         receiver->sender.start();
@@ -194,6 +206,7 @@ void NotificationHost::watch_conditions() {
         for (server::Notice& notice : own_conditions_.check(own, context.now, context.wall)) {
             own_plan_.add(std::move(notice), context.now, context.wall);
         }
+        save_own_conditions();
         if (!conditions_) {
             return false;
         }
@@ -211,6 +224,16 @@ void NotificationHost::watch_conditions() {
     const Duration pause =
         std::max(server::ConditionWatch::kInterval, (io::now() - begun) * kWatchTimeDivisor);
     loop_.run_at(io::now() + pause, [this] { watch_conditions(); });
+}
+
+void NotificationHost::save_own_conditions() {
+    SavedConditions open;
+    own_conditions_.save(open.items);
+    // A full disk is one of these conditions, so a failure is expected. The next round tries again.
+    if (open.items != saved_own_conditions_ && !parts_.own_conditions_file.empty() &&
+        io::write_file_atomic(parts_.own_conditions_file, wire::to_json(open))) {
+        saved_own_conditions_ = std::move(open.items);
+    }
 }
 
 void NotificationHost::send_heartbeats() {

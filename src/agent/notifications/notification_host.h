@@ -35,6 +35,8 @@ public:
         std::function<api::Context()> context;
         /// Replaces the conditions of the receivers that fail.
         std::function<void(std::vector<server::Condition>)> report;
+        /// Keeps this server's own reported conditions across a restart. Empty in memory mode.
+        std::string own_conditions_file{};
     };
 
     NotificationHost(std::vector<ReceiverSettings> receivers, Parts parts);
@@ -69,6 +71,7 @@ private:
 
     void try_to_lead();
     void watch_conditions();
+    void save_own_conditions();
     void report_failing_receivers();
     void send_heartbeats();
     void act();
@@ -96,9 +99,11 @@ private:
     server::NotificationPlan plan_;
     /// Set only while this server leads.
     std::optional<server::ConditionWatch> conditions_;
-    /// These two handle api::own_conditions() in any role, and store nothing.
+    /// These two handle api::own_conditions() in any role, without the cluster's state.
     server::NotificationPlan own_plan_;
     server::ConditionWatch own_conditions_;
+    /// What Parts::own_conditions_file has.
+    StringMap saved_own_conditions_;
     /// The state at which this server became the leader. Set only until it has read the record of
     /// sent notifications.
     state::Snapshot leads_from_;

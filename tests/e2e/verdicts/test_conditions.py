@@ -46,12 +46,16 @@ def test_a_dead_server_and_lost_quorum_are_notified():
 
 
 @long_test
-def test_the_return_of_the_quorum_is_notified():
+@pytest.mark.parametrize("restarts", [False, True])
+def test_the_return_of_the_quorum_is_notified(restarts):
     with Webhook().listen() as hook, Cluster() as cluster:
-        _, other = cluster.start_servers(2, agent=webhook(hook.port))
+        reporter, other = cluster.start_servers(2, agent=webhook(hook.port))
         cluster.leader()
         other.kill()
         until("the notification", lambda: hook.about(kind="no-quorum"), 60)
+        if restarts:
+            reporter.kill()
+            reporter.start()
         other.start()
         until("its end", lambda: hook.about(kind="no-quorum")[-1]["notices"][0]["resolved"], 60)
 
