@@ -39,6 +39,7 @@ class AnswerCache;
 class ClusterCa;
 struct Caller;
 struct OutputStoreConfig;
+struct StoreTest;
 
 /// A server of the cluster as this one sees it.
 struct Peer {
@@ -136,8 +137,8 @@ struct AgentView {
     bool acl_enabled = false;
     /// Null unless this is a server with `managed_tls`.
     std::shared_ptr<const ClusterCa> authority;
-    /// Writes, lists, reads and deletes an object in an S3 store. Blocks. Empty without a server.
-    std::function<Result<void>(const OutputStoreConfig&)> test_store;
+    /// Tests an S3 store (agent/backups/store_check.h). Blocks. Empty without a server.
+    std::function<StoreTest(const OutputStoreConfig&, bool is_new)> test_store;
     /// Bounds of a token's lifetime.
     Duration acl_token_ttl_min = minutes(1);
     Duration acl_token_ttl_max = hours(24);

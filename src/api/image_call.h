@@ -51,6 +51,8 @@ struct AskImages {
     std::int64_t size{};
     Bytes data{};
     std::vector<ImageLayer> layers{};
+    /// For Replicate: fails after a few attempts instead of waiting for a busy store.
+    bool is_impatient{};
     NL_FIELDS(
         AskImages,
         (1, op),
@@ -60,7 +62,8 @@ struct AskImages {
         (5, offset),
         (6, size),
         (7, data),
-        (8, layers)
+        (8, layers),
+        (9, is_impatient)
     )
 };
 

@@ -122,7 +122,8 @@ constexpr DescribedBody kDescribedBodies[] = {
     {"/v1/operator/snapshot", "bytes"},
     {"/v1/operator/store",
      "{Kind:string Volume:string Endpoint:string Bucket:string Region:string Prefix:string "
-     "AccessKeyID:string SecretAccessKey:string SessionToken:string Addressing:string}"},
+     "AccessKeyID:string SecretAccessKey:string SessionToken:string Addressing:string "
+     "Force:boolean}"},
     {"/v1/operator/store/key", "?{Import:[]string}"},
     {"/v1/operator/store/test", kNoBody},
     {"/v1/operator/utilization", kNoBody},

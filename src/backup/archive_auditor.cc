@@ -69,7 +69,7 @@ Result<ArchiveAuditor::Findings> ArchiveAuditor::audit(
     const auto given_up = [this, until = io::now() + kAuditTimeout] {
         return is_cancelled_ || io::now() >= until;
     };
-    NL_TRY(WalStore store, WalStore::open(permit, given_up, {}));
+    NL_TRY(WalStore store, WalStore::open(permit, given_up, io::kS3RetryBriefly));
     NL_TRY_VOID(read_snapshots(store, restic));
     NL_TRY(const WalListing listed, store.archives({id}));
     const std::vector<WalArchive>& archives = listed.archives;

@@ -115,13 +115,13 @@ private:
             const std::scoped_lock lock(mutex_);
             return io::now() >= deadline_.value_or(until);
         };
-        NL_TRY(WalStore store, WalStore::open(permit, given_up, {}));
+        NL_TRY(WalStore store, WalStore::open(permit, given_up, io::kS3RetryBriefly));
         // A standby stays at the short interval, which would multiply these requests.
         if (!is_standby_ || io::now() >= store_check_time_ + kWalUploadInterval) {
             store_check_time_ = io::now();
             // If the store does not answer, the database is left as it is.
             is_fenced_ = obey_fence(store, volume_, permit.series).value_or(is_fenced_);
-            if (const auto objects = open_permitted_store(permit, given_up, {});
+            if (const auto objects = open_permitted_store(permit, given_up, io::kS3RetryBriefly);
                 objects && has_servers) {
                 static_cast<void>(answer_cluster_probe(**objects, permit.probe_name));
             }

@@ -1,11 +1,15 @@
 #include "backup/backup_session.h"
 
+#include "agent/backups/store_check.h"
+#include "backup/permitted_store.h"
 #include "base/strings.h"
+#include "io/entropy.h"
 #include "io/files.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <charconv>
 #include <chrono>
@@ -19,7 +23,6 @@ namespace {
 constexpr Duration kBackupQueueTimeout = hours(24);
 /// How often the task checks that it still has access to the volume.
 constexpr Duration kBackupWatchInterval = seconds(2);
-constexpr Duration kWalTransferRetry = minutes(3);
 constexpr std::size_t kBackupVerdictBytesMax = 4096;
 constexpr std::size_t kReportedBackupsMax = 200;
 
@@ -200,6 +203,8 @@ Result<void> BackupSession::check_store(agent::StoreUse use) {
 }
 
 Restic BackupSession::make_restic(std::function<Result<void>()> check) {
+    // Other threads have loops of their own, which report a failure and try again.
+    const bool waits = !check && permit.store_path.empty() && !permit.wal_directory.empty();
     if (!check) {
         check = [this] { return check_can_continue(); };
     }
@@ -212,19 +217,77 @@ Restic BackupSession::make_restic(std::function<Result<void>()> check) {
         const unsigned half = std::max(std::thread::hardware_concurrency() / 2, 1U);
         environment["GOMAXPROCS"] = fmt::format("{}", half);
     }
-    return Restic(
-        {.program = host.restic,
-         .cache = host.cache,
-         .repository = permit.repository,
-         .environment = std::move(environment),
-         .store_options = permit.store_options,
-         .keys = permit.keys,
-         .check_can_continue = std::move(check)}
+    Restic::Options options{
+        .program = host.restic,
+        .cache = host.cache,
+        .repository = permit.repository,
+        .environment = std::move(environment),
+        .store_options = permit.store_options,
+        .keys = permit.keys,
+        .check_can_continue = std::move(check)
+    };
+    if (waits) {
+        options.await_store = [this] { return await_bucket(); };
+        options.may_delete = [this] { return may_delete_backups(); };
+        options.on_wait = [this](const Error& reason) { print_wait(reason); };
+    }
+    return Restic(std::move(options));
+}
+
+void BackupSession::print_wait(const Error& reason) const {
+    host.line("{}", io::describe_store_wait(reason));
+}
+
+Result<std::unique_ptr<drivers::OutputStore>> BackupSession::open_repository_store() {
+    return open_store_of_restic(permit, is_backup_stopped, [this](const Error& reason) {
+        print_wait(reason);
+    });
+}
+
+Result<bool> BackupSession::await_bucket() {
+    bool has_waited = false;
+    NL_TRY(
+        const auto store,
+        open_store_of_restic(
+            permit,
+            is_backup_stopped,
+            [&](const Error& reason) {
+                has_waited = true;
+                print_wait(reason);
+            }
+        )
     );
+    NL_TRY_VOID(store->list(repository_directory(permit) + "keys/"));
+    return has_waited;
+}
+
+// Deleting an object that does not exist needs the same permission, and succeeds.
+bool BackupSession::may_delete_backups() {
+    const auto store = open_repository_store();
+    return !store ||
+           std::ranges::none_of(std::array{"snapshots", "index", "data"}, [&](const char* kind) {
+               const auto removed =
+                   (*store)->remove(fmt::format("{}{}/absent", repository_directory(permit), kind));
+               return !removed && removed.error().code == ErrorCode::PermissionDenied;
+           });
+}
+
+Result<void> BackupSession::check_bucket_is_writable() {
+    if (!permit.store_path.empty() || permit.bucket.empty()) {
+        return {};
+    }
+    NL_TRY(const auto store, open_repository_store());
+    const std::string name = agent::kTestLocksDirectory + io::random_uuid().str();
+    NL_TRY_VOID_OR(store->put(name, ""), "cannot write to the store");
+    // restic copes with a key that may not even delete locks, although slowly.
+    static_cast<void>(store->remove(name));
+    return {};
 }
 
 Result<WalStore> BackupSession::open_wal_store() {
-    return WalStore::open(permit, is_backup_stopped, kWalTransferRetry);
+    return WalStore::open(permit, is_backup_stopped, io::kS3RetryFor, [this](const Error& reason) {
+        print_wait(reason);
+    });
 }
 
 Result<VolumeDirectory> BackupSession::volume() const {

@@ -86,6 +86,10 @@ public:
     /// `check` replaces check_can_continue(), for use on another thread.
     Restic make_restic(std::function<Result<void>()> check = {});
     Result<WalStore> open_wal_store();
+    /// Opens the store for restic's files, which are in repository_directory().
+    Result<std::unique_ptr<drivers::OutputStore>> open_repository_store();
+    /// Fails at once if the key may not write to a bucket, which restic would retry for a minute.
+    Result<void> check_bucket_is_writable();
     /// Fails if the store is a directory, and not the one that the cluster has used.
     Result<void> check_store(agent::StoreUse use);
     Result<VolumeDirectory> volume() const;
@@ -108,6 +112,11 @@ private:
         const char* method, const char* what, const std::string& body, Duration timeout
     );
 
+    void print_wait(const Error& reason) const;
+    /// As in Restic::Options.
+    Result<bool> await_bucket();
+    bool may_delete_backups();
+
     WallTime watched_;
 };
 
@@ -119,5 +128,15 @@ Result<void> test_restore(
     BackupSession& session, Restic& restic, const std::vector<ResticSnapshot>& all
 );
 Result<void> archive_wal(BackupSession& session);
+/// The actions on one path of a backup.
+Result<void> list_files(
+    BackupSession& session, Restic& restic, const std::vector<ResticSnapshot>& all
+);
+Result<void> restore_path(
+    BackupSession& session, Restic& restic, const std::vector<ResticSnapshot>& all
+);
+Result<void> export_path(
+    BackupSession& session, Restic& restic, const std::vector<ResticSnapshot>& all
+);
 
 }  // namespace nl::backup

@@ -3,7 +3,9 @@
 #include "backup/backup_session.h"
 #include "backup/base_backup.h"
 #include "backup/consistent_copy.h"
+#include "backup/permitted_store.h"
 #include "backup/postgres_directory.h"
+#include "backup/repository_scrub.h"
 #include "backup/restorability.h"
 #include "backup/restore_check.h"
 #include "model/backup_directories.h"
@@ -31,7 +33,8 @@ public:
           host_(session.host),
           permit_(session.permit),
           report_(session.report),
-          packs_(session.report_facts.packs) {}
+          packs_(session.report_facts.packs),
+          findings_(session.report_facts.findings) {}
 
     /// Performs the requested operation and reports the result to the servers.
     Result<void> run() {
@@ -70,9 +73,16 @@ private:
             return done;
         }
         const Result<void> is_own_store = session_.check_store(agent::StoreUse::Read);
+        if (action == model::kScrubBackups) {
+            // The servers make a condition of this error, which ends by itself unlike a failed job.
+            const Result<void> done = is_own_store ? scrub(restic) : is_own_store;
+            report_.error = done ? "" : done.error().message;
+            return {};
+        }
         auto opened = restic.open(false);
         if (!opened && opened.error().code == ErrorCode::NotFound) {
             NL_TRY_VOID(is_own_store);
+            session_.report_facts.has_no_backup = true;
         }
         if (action == model::kListBackups && !opened &&
             opened.error().code == ErrorCode::NotFound) {
@@ -89,6 +99,15 @@ private:
         }
         if (action == model::kTestRestore) {
             return test_restore(session_, restic, all);
+        }
+        if (action == model::kListFiles) {
+            return list_files(session_, restic, all);
+        }
+        if (action == model::kRestorePath) {
+            return restore_path(session_, restic, all);
+        }
+        if (action == model::kExportPath) {
+            return export_path(session_, restic, all);
         }
         if (action == model::kListBackups) {
             print_list(all);
@@ -109,6 +128,30 @@ private:
             permit_.order.name,
             all.size()
         );
+        return {};
+    }
+
+    Result<void> read_files(std::int64_t limit) {
+        NL_TRY(const auto store, session_.open_repository_store());
+        NL_TRY(
+            findings_,
+            scrub_files(*store, repository_directory(permit_), session_.facts.findings, limit)
+        );
+        return {};
+    }
+
+    Result<void> scrub(Restic& restic) {
+        findings_ = session_.facts.findings;
+        NL_TRY_VOID(read_files(permit_.order.read_limit));
+        host_.line("Verified {}", binary_size(static_cast<std::uint64_t>(findings_.bytes_read)));
+        if (!findings_.damage.empty()) {
+            return {};
+        }
+        NL_TRY_VOID(restic.open(false));
+        NL_TRY(const Restic::IndexCheck check, restic.check_index());
+        findings_.damage = describe_index_damage(check, findings_);
+        findings_.has_broken_backups = findings_.has_broken_backups && check.has_errors;
+        packs_.may_have_loss = !findings_.damage.empty();
         return {};
     }
 
@@ -454,26 +497,35 @@ private:
 
     /// Returns "" if the store cannot be listed.
     std::string digest_of_packs() const {
-        auto store = WalStore::open(permit_, is_backup_stopped, {});
+        auto store = WalStore::open(permit_, is_backup_stopped, io::kS3RetryFor);
         return store ? store->digest_of_packs().value_or("") : "";
     }
 
     /// Listing the store reads none of its data, and usually shows that nothing has changed since
-    /// the last backup. A repair that fails must not prevent the backup, which is most likely
-    /// whole.
+    /// the last backup. A repair deletes files, so only lost data starts one. If it fails, the
+    /// backup is still made, because it may not need that data.
     Result<void> repair_index(Restic& restic) {
         if (!packs_.may_have_loss && !packs_.digest.empty() && packs_.digest == digest_of_packs()) {
             return {};
         }
-        const auto has_loss = restic.repair_index();
-        is_index_sound_ = has_loss.has_value();
-        if (!has_loss && (packs_.may_have_loss || !packs_.digest.empty())) {
+        const auto check = restic.check_index();
+        const auto has_loss =
+            check && check->needs_repair() ? restic.repair_index() : Result<bool>(false);
+        is_index_sound_ = check && has_loss;
+        findings_.has_broken_backups = check && check->has_errors;
+        if (!check) {
             host_.line(
-                "Warning: the store may have lost data that this backup builds on, and its index "
-                "could not be repaired: {}.",
+                "Warning: cannot check whether the store has lost data: {}.", check.error().message
+            );
+        } else if (!has_loss) {
+            packs_.may_have_loss = true;
+            findings_.damage = fmt::format(
+                "the store has lost data, and the index in its directory {} could not be repaired: "
+                "{}",
+                repository_directory(permit_),
                 has_loss.error().message
             );
-        } else if (has_loss.value_or(false)) {
+        } else if (*has_loss) {
             packs_.may_have_loss = has_found_loss_ = true;
             host_.line(
                 "Warning: the store has lost data of this volume's earlier backups, so some of "
@@ -491,6 +543,10 @@ private:
         // Run the checks that can fail early before anything is frozen.
         NL_TRY_VOID(session_.volume());
         NL_TRY_VOID(session_.check_store(agent::StoreUse::BackUp));
+        NL_TRY_VOID(session_.check_bucket_is_writable());
+        if (!session_.facts.findings.damaged_files.empty()) {
+            NL_TRY_VOID(read_files(0));
+        }
         NL_TRY(const auto all, restic.open(true));
         if (!all.empty() || !packs_.digest.empty()) {
             NL_TRY_VOID(repair_index(restic));
@@ -533,14 +589,20 @@ private:
             );
         }
         NL_TRY_VOID(thawed);
+        if (!findings_.damage.empty()) {
+            // It must not displace an older backup, which may not need the data in question.
+            return failure(
+                "backup {} may not be restorable, because {}", made->id, findings_.damage
+            );
+        }
         if (!superseded_.empty()) {
             NL_TRY_VOID_OR(
-                unless_locked(restic.forget({superseded_})),
+                unless_prevented(restic.forget({superseded_})),
                 "the backup succeeded, but its first attempt could not be removed"
             );
         }
         NL_TRY_VOID_OR(
-            unless_locked(remove_expired(restic, made->id)),
+            unless_prevented(remove_expired(restic, made->id)),
             "the backup succeeded, but older backups could not be removed"
         );
         if (restorability_ == Restorability::Failed) {
@@ -555,7 +617,12 @@ private:
         return {};
     }
 
-    Result<void> unless_locked(const Result<void>& removed) const {
+    Result<void> unless_prevented(const Result<void>& removed) const {
+        if (!removed && removed.error().code == ErrorCode::PermissionDenied &&
+            permit_.store_path.empty()) {
+            host_.line("The store's key may not delete, so older backups do not expire.");
+            return {};
+        }
         if (removed || removed.error().code != ErrorCode::Conflict) {
             return removed;
         }
@@ -570,6 +637,7 @@ private:
     const model::BackupPermit& permit_;
     model::BackupReport& report_;
     api::PackFacts& packs_;
+    api::RepositoryFindings& findings_;
     /// False if the index may list data that is gone, because it could not be repaired.
     bool is_index_sound_{true};
     bool has_found_loss_{false};

@@ -6,6 +6,9 @@ namespace {
 constexpr const char* kWalRootDirectory = "_wal/";
 /// No namespace has this name.
 constexpr const char* kClusterProbeObject = "_wal/_probe";
+/// No cluster has these names.
+constexpr const char* kAnsweredProbe = "(answered)";
+constexpr const char* kWithdrawnProbe = "(withdrawn)";
 constexpr Duration kClusterProbeTimeout = seconds(20);
 constexpr Duration kClusterProbeInterval = seconds(1);
 constexpr std::size_t kClusterProbeBytesMax = 256;
@@ -20,7 +23,13 @@ Result<std::optional<std::string>> read_cluster_probe(drivers::OutputStore& stor
     if (!found && found.error().code != ErrorCode::NotFound) {
         return std::unexpected(found.error());
     }
-    return found ? std::optional(name) : std::nullopt;
+    return found && name != kAnsweredProbe ? std::optional(name) : std::nullopt;
+}
+
+Result<void> end_cluster_probe(drivers::OutputStore& store, const char* mark) {
+    const Result<void> removed = store.remove(kClusterProbeObject);
+    const bool is_denied = !removed && removed.error().code == ErrorCode::PermissionDenied;
+    return is_denied ? store.put(kClusterProbeObject, mark) : removed;
 }
 
 }  // namespace
@@ -47,15 +56,16 @@ Result<bool> probe_cluster(
             );
         }
     }
-    NL_TRY_VOID(store.remove(kClusterProbeObject));
+    NL_TRY_VOID(end_cluster_probe(store, kWithdrawnProbe));
     return false;
 }
 
 // Reading first keeps a bucket with versions from collecting delete markers.
 Result<void> answer_cluster_probe(drivers::OutputStore& store, const std::string& name) {
     NL_TRY(const auto probe, read_cluster_probe(store));
-    const bool is_meant = probe && (probe->empty() || name.empty() || *probe == name);
-    return is_meant ? store.remove(kClusterProbeObject) : Result<void>();
+    const bool is_meant =
+        probe && *probe != kWithdrawnProbe && (probe->empty() || name.empty() || *probe == name);
+    return is_meant ? end_cluster_probe(store, kAnsweredProbe) : Result<void>();
 }
 
 }  // namespace nl::backup

@@ -2,6 +2,7 @@
 // Finds out through the store whether the cluster that archives WAL there is still running. An idle
 // database writes nothing, so its archive cannot tell. The prober writes an object with the
 // cluster's name, and an archiver of that cluster that is in contact with its servers deletes it.
+// With a key that may not delete, either side overwrites the object with a mark instead.
 // All calls block.
 
 #include "drivers/outputs/output_store.h"

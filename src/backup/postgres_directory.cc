@@ -27,6 +27,12 @@ int data_directory_rank(const ConfinedDirectory& directory) {
                                                                             : 1;
 }
 
+/// If the volume's root is the data directory, the next major version gets a directory in it.
+bool has_other_major_version(const ConfinedDirectory& data, const std::string& child) {
+    const auto version = data.read(child + "/PG_VERSION");
+    return version && version != data.read("PG_VERSION");
+}
+
 Result<Bytes> read_wal_header(const ConfinedDirectory& data, const std::string& name) {
     NL_TRY(const io::UniqueFd file, data.open_file("pg_wal/" + name));
     return read_file_range(file, 0, kWalSegmentHeaderBytes);
@@ -42,19 +48,25 @@ Result<PostgresDirectory> PostgresDirectory::find(const std::string& volume) {
     std::vector<std::pair<std::string, int>> queue{{"", 0}};
     std::optional<PostgresDirectory> best;
     int best_rank = 0;
+    std::optional<WallTime> best_time;
     for (std::size_t i = 0; i < queue.size(); ++i) {
         const auto [path, depth] = queue[i];
         auto directory = ConfinedDirectory::open(volume, path);
         const int rank = directory ? data_directory_rank(*directory) : 0;
-        if (rank > best_rank) {
-            best_rank = rank;
-            best = PostgresDirectory{std::move(*directory), path};
-        } else if (directory && rank == 0 && depth < kDataDirectoryDepthMax) {
+        if (directory && depth < kDataDirectoryDepthMax) {
             for (const std::string& name : directory->list().value_or(std::vector<std::string>())) {
-                if (is_volume_content(name) && queue.size() < kSearchedDirectoriesMax) {
+                if (is_volume_content(name) && queue.size() < kSearchedDirectoriesMax &&
+                    (rank == 0 || has_other_major_version(*directory, name))) {
                     queue.emplace_back(path.empty() ? name : path + "/" + name, depth + 1);
                 }
             }
+        }
+        // After a major upgrade, the volume also has the directory of the other version.
+        const auto time = rank > 0 ? directory->modify_time("global/pg_control") : std::nullopt;
+        if (rank > best_rank || (rank == best_rank && time > best_time)) {
+            best_rank = rank;
+            best_time = time;
+            best = PostgresDirectory{std::move(*directory), path};
         }
     }
     if (!best) {

@@ -42,6 +42,9 @@ constexpr int kResticLockTries = 12;
 constexpr int kResticExclusiveLockTries = 2;
 constexpr std::string_view kResticLockedError = "already locked";
 constexpr int kResticLockPausePolls = 10;
+/// Each of these follows a wait for the store, which has its own limit.
+constexpr int kResticOutageTries = 3;
+constexpr std::string_view kResticRetryNote = "returned error, retrying";
 /// Exit code of `restic backup` when it created the snapshot but could not read some files.
 constexpr int kResticIncomplete = 3;
 constexpr std::size_t kSnapshotIdChars = 8;
@@ -61,6 +64,8 @@ constexpr std::string_view kDumpTag = "dump";
 constexpr std::string_view kBeforeTag = "before";
 constexpr std::string_view kIncompleteTag = "incomplete";
 constexpr std::string_view kLabelsOfTag = "labels-of=";
+/// Lets `restic forget --keep-tag` spare the snapshots that carry another one's labels.
+constexpr std::string_view kLabelsTag = "labels";
 constexpr std::string_view kTarFileName = "volume.tar";
 
 struct ResticProcess {
@@ -273,7 +278,21 @@ void read_snapshot_tags(const Value& item, ResticSnapshot& into) {
     }
 }
 
+/// Returns a pattern of `--include` that matches only this path.
+std::string literal_pattern(std::string_view path) {
+    std::string out = "/";
+    for (const char c : path) {
+        out += std::string_view("\\*?[").contains(c) ? std::string{'\\', c} : std::string{c};
+    }
+    return out;
+}
+
 }  // namespace
+
+bool is_within_path(std::string_view name, std::string_view path) {
+    return path.empty() ||
+           (name.starts_with(path) && (name.size() == path.size() || name.at(path.size()) == '/'));
+}
 
 Result<std::vector<ResticSnapshot>> read_restic_snapshots(std::string_view json) {
     NL_TRY(const Value list, wire::parse_json(json));
@@ -408,6 +427,11 @@ Result<Restic::ProcessResult> Restic::run_once(
             read_restic_output(process.pipes[0], out.out);
             read_restic_output(process.pipes[1], out.errors);
         }
+        if (options_.on_wait && out.errors.contains(kResticRetryNote)) {
+            std::exchange(options_.on_wait, {})(
+                {ErrorCode::Unavailable, restic_error_summary(out.errors)}
+            );
+        }
         if (wanted) {
             wanted = options_.check_can_continue();
             if (!wanted) {
@@ -434,6 +458,15 @@ Result<Restic::ProcessResult> Restic::run_once(
     return out;
 }
 
+bool Restic::outlasts_outage(const ProcessResult& ended) const {
+    if (!options_.await_store || ended.code != 1 || reports_missing_repository(ended.errors)) {
+        return false;
+    }
+    const Result<bool> has_waited = options_.await_store();
+    // restic does not repeat its first request, and the outage may have ended just after it.
+    return has_waited && (*has_waited || ended.errors.contains("unable to open config file"));
+}
+
 Result<Restic::ProcessResult> Restic::run(
     const std::vector<std::string>& args, const std::string& directory
 ) {
@@ -441,6 +474,9 @@ Result<Restic::ProcessResult> Restic::run(
         args.front() == "tag" || args.front() == "forget" || args.front() == "rebuild-index";
     for (int tries = 1;; ++tries) {
         NL_TRY(ProcessResult ended, run_once(args, directory));
+        for (int outages = 0; outages < kResticOutageTries && outlasts_outage(ended); ++outages) {
+            NL_TRY(ended, run_once(args, directory));
+        }
         if (ended.code == 0 || !ended.errors.contains(kResticLockedError) ||
             tries == (is_optional ? kResticExclusiveLockTries : kResticLockTries)) {
             return ended;
@@ -457,6 +493,10 @@ Result<Restic::ProcessResult> Restic::run(
 Result<Restic::ProcessResult> Restic::run_with_stream(
     const std::vector<std::string>& args, bool is_input, const std::function<void(int)>& use
 ) {
+    // A stream cannot be repeated, so the wait comes first. restic reports a store that stays down.
+    if (options_.await_store) {
+        static_cast<void>(options_.await_store());
+    }
     // Unlike a pipe, a socket can be written to without the risk of SIGPIPE.
     std::array<int, 2> ends{-1, -1};
     if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0) {
@@ -553,7 +593,7 @@ Result<Restic::BackupResult> Restic::back_up(
     }
     if (const std::string file = unreadable_file(ended.errors, directory); !file.empty()) {
         // Delete the incomplete snapshot so that it cannot be mistaken for a complete one.
-        const auto gone = output_of({"forget", made.id});
+        const bool gone = may_delete() && output_of({"forget", made.id});
         return fail(
             ErrorCode::Unavailable,
             "restic could not read {}{}",
@@ -567,6 +607,9 @@ Result<Restic::BackupResult> Restic::back_up(
 Result<Restic::BackupResult> Restic::back_up_tar(
     const std::string& node, const std::function<Result<ResticSnapshot>(const Sink&)>& write
 ) {
+    if (!incomplete_.empty() && !may_delete()) {
+        incomplete_.clear();
+    }
     for (const std::string& id : std::exchange(incomplete_, {})) {
         // If this fails, the next backup tries again.
         static_cast<void>(output_of({"forget", id}));
@@ -611,8 +654,12 @@ Result<std::string> Restic::mark_consistent(const std::string& id) {
 Result<std::string> Restic::retag(
     const std::string& id, const std::string& removed, const std::string& added
 ) {
-    const auto tagged = output_of({"tag", "--remove=" + removed, "--add=" + added, id});
-    if (!tagged && tagged.error().code == ErrorCode::Conflict) {
+    // `restic tag` replaces the snapshot, and so deletes it.
+    const bool can_replace = may_delete();
+    const auto tagged = can_replace
+                            ? output_of({"tag", "--remove=" + removed, "--add=" + added, id})
+                            : Result<std::string>();
+    if (!can_replace || (!tagged && tagged.error().code == ErrorCode::Conflict)) {
         NL_TRY_VOID(add_label_snapshot(id, added));
         return id;
     }
@@ -633,7 +680,7 @@ Result<void> Restic::add_label_snapshot(const std::string& id, const std::string
         "--quiet",
         "--force",
         "--time=2000-01-01 00:00:00",
-        fmt::format("--tag={},{}{},{}", kIncompleteTag, kLabelsOfTag, id, tags),
+        fmt::format("--tag={},{},{}{},{}", kIncompleteTag, kLabelsTag, kLabelsOfTag, id, tags),
         "--stdin",
         "--stdin-filename=labels"
     };
@@ -643,6 +690,9 @@ Result<void> Restic::add_label_snapshot(const std::string& id, const std::string
 }
 
 Result<void> Restic::forget(const std::vector<std::string>& ids) {
+    if (!may_delete()) {
+        return fail(ErrorCode::PermissionDenied, "the store's key may not delete backups");
+    }
     std::vector<std::string> args{"forget", "--quiet", "--prune"};
     args.insert(args.end(), ids.begin(), ids.end());
     for (const std::string& id : ids) {
@@ -664,6 +714,23 @@ Result<void> Restic::verify() {
     return {};
 }
 
+Result<Restic::IndexCheck> Restic::check_index() {
+    NL_TRY(const ProcessResult ended, run({"check", "--no-lock", "--with-cache"}));
+    const std::string output = ended.out + ended.errors;
+    const IndexCheck found{
+        .has_missing_packs =
+            output.contains(": does not exist") || output.contains(": unexpected file size"),
+        .has_unlisted_packs =
+            output.contains("not referenced in any index") || output.contains("additional files"),
+        .has_errors = ended.code != 0
+    };
+    if (found.has_errors && !found.has_missing_packs &&
+        !output.contains("repository contains errors")) {
+        return restic_failure("check", ended.code, ended.errors);
+    }
+    return found;
+}
+
 // From version 0.16 on, this is an alias of `repair index`.
 Result<bool> Restic::repair_index() {
     NL_TRY(const ProcessResult ended, run({"rebuild-index"}));
@@ -675,20 +742,25 @@ Result<bool> Restic::repair_index() {
 }
 
 bool Restic::index_returned_packs() {
-    const auto checked = run({"check", "--no-lock"});
-    const std::string output = checked ? checked->out + checked->errors : "";
-    const bool has_unlisted_packs =
-        output.contains("not referenced in any index") || output.contains("additional files");
-    return has_unlisted_packs && repair_index().has_value();
+    const auto checked = check_index();
+    // Even a repair that cannot delete the old index has written the new one.
+    return checked && checked->has_unlisted_packs && (repair_index() || !may_delete());
 }
 
-Result<void> Restic::restore_tar(const std::string& id, const std::string& directory) {
+Result<void> Restic::read_contents(
+    const model::VolumeBackup& backup,
+    const std::string& path,
+    const std::function<Result<void>(int)>& read
+) {
     Result<void> unpacked;
-    const std::vector<std::string> args{
-        "dump", "--quiet", "--no-lock", id, fmt::format("/{}", kTarFileName)
+    std::vector<std::string> args{
+        "ls", "--json", "--recursive", "--no-lock", backup.id, "/" + path
     };
+    if (backup.format == model::kTarBackupFormat) {
+        args = {"dump", "--quiet", "--no-lock", backup.id, fmt::format("/{}", kTarFileName)};
+    }
     const auto ended = run_with_stream(args, false, [&](int socket) {
-        unpacked = drivers::unpack_tar(socket, directory);
+        unpacked = read(socket);
         std::array<char, BUFSIZ> padding{};
         while (unpacked && ::read(socket, padding.data(), padding.size()) > 0) {
         }
@@ -701,18 +773,28 @@ Result<void> Restic::restore_tar(const std::string& id, const std::string& direc
     if (!ended) {
         return std::unexpected(ended.error());
     }
-    return ended->code == 0 ? Result<void>() : restic_failure("dump", ended->code, ended->errors);
+    return ended->code == 0 ? Result<void>()
+                            : restic_failure(args.front(), ended->code, ended->errors);
 }
 
-Result<void> Restic::restore(const model::VolumeBackup& backup, const std::string& directory) {
-    const Result<void> restored = restore_once(backup, directory);
-    return !restored && index_returned_packs() ? restore_once(backup, directory) : restored;
+Result<void> Restic::restore(
+    const model::VolumeBackup& backup, const std::string& directory, const std::string& path
+) {
+    const Result<void> restored = restore_once(backup, directory, path);
+    return !restored && index_returned_packs() ? restore_once(backup, directory, path) : restored;
 }
 
-Result<void> Restic::restore_once(const model::VolumeBackup& backup, const std::string& directory) {
+Result<void> Restic::restore_once(
+    const model::VolumeBackup& backup, const std::string& directory, const std::string& path
+) {
     const std::string& id = backup.id;
     if (backup.format == model::kTarBackupFormat) {
-        return restore_tar(id, directory);
+        const auto select = [&](const std::string& name) {
+            return is_within_path(name, path) || is_within_path(path, name) ? name : "";
+        };
+        return read_contents(backup, path, [&](int archive) {
+            return drivers::unpack_tar(archive, directory, {.rename = select});
+        });
     }
     if (!backup.format.empty()) {
         return fail(
@@ -726,6 +808,9 @@ Result<void> Restic::restore_once(const model::VolumeBackup& backup, const std::
     std::vector<std::string> args{
         "restore", "--quiet", "--no-lock", "--target=" + directory, id, "--sparse"
     };
+    if (!path.empty()) {
+        args.insert(args.end() - 1, "--include=" + literal_pattern(path));
+    }
     auto restored = output_of(args);
     if (!restored && restored.error().message.contains("unknown flag: --sparse")) {
         // Before version 0.15, restic cannot restore holes.

@@ -63,6 +63,9 @@ Result<ResticSnapshot> choose_snapshot(
     const std::string& continues = ""
 );
 
+/// Returns true if `name` is `path` or is below it. The empty path is the root.
+bool is_within_path(std::string_view name, std::string_view path);
+
 class Restic {
 public:
     struct Options {
@@ -74,6 +77,26 @@ public:
         std::vector<std::string> keys;
         /// Called at least once a second while restic runs. Returning an error interrupts restic.
         std::function<Result<void>()> check_can_continue;
+        /// The rest is set only for a bucket. This waits until it responds, and returns true if it
+        /// did not at first.
+        std::function<Result<bool>()> await_store{};
+        /// Returns false if the key may not delete backups, which restic would retry for minutes.
+        std::function<bool()> may_delete{};
+        /// Called once, when restic first repeats a request.
+        std::function<void(const Error&)> on_wait{};
+    };
+    struct IndexCheck {
+        /// The index lists a pack file that the store lacks, or has with another size.
+        bool has_missing_packs{};
+        /// The store has pack files that the index lacks, as after an interrupted backup.
+        bool has_unlisted_packs{};
+        /// A backup needs data that cannot be found.
+        bool has_errors{};
+
+        /// Returns true if repair_index() would keep backups from using lost data, or find some.
+        bool needs_repair() const {
+            return has_missing_packs || (has_errors && has_unlisted_packs);
+        }
     };
     struct BackupResult {
         std::string id;
@@ -104,14 +127,28 @@ public:
     /// Labels a snapshot as consistent, and returns its new ID.
     Result<std::string> mark_consistent(const std::string& id);
     /// Deletes the snapshots and prunes data that no other snapshot uses. Errors: Conflict while
-    /// another process has a lock.
+    /// another process has a lock, PermissionDenied if the key may not delete.
     Result<void> forget(const std::vector<std::string>& ids);
     Result<void> verify();
+    /// Compares the index with the store's files and the backups. Takes no lock, and reads no data.
+    Result<IndexCheck> check_index();
     /// Makes the index agree with the pack files in the store, without reading those that it knows.
     /// Returns true if it had listed data that is gone. Errors: Conflict while another process has
     /// a lock.
     Result<bool> repair_index();
-    Result<void> restore(const model::VolumeBackup& backup, const std::string& directory);
+    /// Restores the backup, or only its `path` with the directories that lead to it.
+    Result<void> restore(
+        const model::VolumeBackup& backup,
+        const std::string& directory,
+        const std::string& path = ""
+    );
+    /// Gives `read` a descriptor with the backup's tar archive, if it has that format, and
+    /// otherwise with the output of `restic ls --json` for `path`. An error of `read` ends restic.
+    Result<void> read_contents(
+        const model::VolumeBackup& backup,
+        const std::string& path,
+        const std::function<Result<void>(int)>& read
+    );
 
 private:
     struct ProcessResult {
@@ -137,9 +174,14 @@ private:
     /// A repair removes missing packs from the index. This lists those that have returned since,
     /// and returns true if there were any.
     bool index_returned_packs();
-    Result<void> restore_once(const model::VolumeBackup& backup, const std::string& directory);
-    Result<void> restore_tar(const std::string& id, const std::string& directory);
-    /// Runs restic, retrying a bounded number of times while the repository is locked.
+    Result<void> restore_once(
+        const model::VolumeBackup& backup, const std::string& directory, const std::string& path
+    );
+    bool may_delete() const { return !options_.may_delete || options_.may_delete(); }
+    /// Returns true if restic has failed because of an outage of the store, which is over.
+    bool outlasts_outage(const ProcessResult& ended) const;
+    /// Runs restic, retrying a bounded number of times while the repository is locked, and after an
+    /// outage.
     Result<ProcessResult> run(
         const std::vector<std::string>& words, const std::string& folder = ""
     );

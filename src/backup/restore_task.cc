@@ -14,8 +14,6 @@
 #include "base/strings.h"
 #include "io/file_system.h"
 #include "io/files.h"
-#include "io/program_lookup.h"
-#include "io/spawn.h"
 #include "model/backup_directories.h"
 
 #include <fmt/ranges.h>
@@ -38,20 +36,11 @@ constexpr Duration kArchiveLag = seconds(13);
 /// The command "login" leaves this file in the shared directory if it cannot tell.
 constexpr const char* kUnverifiedFile = "unverified";
 /// Only this task can reach its working directory.
-constexpr const char* kPrivateScratchPath = "local/restored";
+constexpr const char* kPrivateScratchPath = api::kRestoredFilesPath;
 
 Result<void> rename_scratch(const std::string& from, const std::string& to) {
     if (std::rename(from.c_str(), to.c_str()) != 0) {
         return failure("cannot move {} to {}: {}", from, to, std::strerror(errno));
-    }
-    return {};
-}
-
-/// The volume and the allocation's directory may be on different file systems.
-Result<void> move_restored_tree(const std::string& from, const std::string& to) {
-    const auto child = io::spawn_process(io::find_program("mv"), {"mv", "--", from, to});
-    if (!child || io::wait_for_child(*child) != 0) {
-        return failure("cannot move {} to {}; the job's log has the reason", from, to);
     }
     return {};
 }
@@ -88,7 +77,10 @@ public:
         if (!is_same_name) {
             NL_TRY_VOID(await_source_archive());
         }
-        NL_TRY_VOID(choose());
+        if (const Result<void> chosen = choose(); !chosen) {
+            session_.report_facts.has_no_backup = chosen.error().code == ErrorCode::NotFound;
+            return chosen;
+        }
         if (!directory.empty && !order_.replace) {
             return failure(
                 "volume \"{}\" is not empty; use -replace to overwrite its contents with the "
@@ -354,7 +346,7 @@ private:
         const std::string relative = data->relative;
         NL_TRY(const ConfinedDirectory shared, ConfinedDirectory::open(kSharedDirectory));
         NL_TRY(const FileOwner owner, data->files.owner());
-        NL_TRY_VOID(move_restored_tree(into, kPrivateScratchPath));
+        NL_TRY_VOID(move_tree(into, kPrivateScratchPath));
         if (!permit_.password.empty()) {
             NL_TRY_VOID(shared.write(model::kPasswordFile, permit_.password));
             const std::string file = shared.path() + "/" + model::kPasswordFile;
@@ -380,7 +372,7 @@ private:
             NL_TRY_VOID(io::make_directories(into, S_IRWXU));
             return fill(into, continues_archive);
         }
-        NL_TRY_VOID(move_restored_tree(kPrivateScratchPath, into));
+        NL_TRY_VOID(move_tree(kPrivateScratchPath, into));
         if (const auto reason = shared.read(kUnverifiedFile)) {
             check_ = {Outcome::NotRun, std::string(strings::trim(*reason))};
         }
@@ -691,13 +683,13 @@ private:
     Result<void> load_postgres_dump(const std::string& directory, const std::string& data) {
         const bool is_elsewhere = directory != kPrivateScratchPath;
         if (is_elsewhere) {
-            NL_TRY_VOID(move_restored_tree(directory, kPrivateScratchPath));
+            NL_TRY_VOID(move_tree(directory, kPrivateScratchPath));
         }
         NL_TRY(const CheckResult load, check_in_helper("load", data));
         Result<void> done =
             load.outcome == Outcome::Passed ? Result<void>() : failure("{}", load.reason);
         if (done && is_elsewhere) {
-            done = move_restored_tree(kPrivateScratchPath, directory);
+            done = move_tree(kPrivateScratchPath, directory);
         }
         if (!done) {
             remove_private_scratch();

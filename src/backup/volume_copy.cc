@@ -436,6 +436,30 @@ Result<std::unique_ptr<VolumeCopy>> VolumeCopy::create(
     return copy;
 }
 
+// The `mv` of some distributions loses owners across file systems.
+Result<void> move_tree(const std::string& from, const std::string& to) {
+    if (std::rename(from.c_str(), to.c_str()) == 0) {
+        return {};
+    }
+    if (errno != EXDEV) {
+        return copy_error("move", from);
+    }
+    const std::filesystem::path target(to);
+    const io::UniqueFd parent(::open(target.parent_path().c_str(), kDirectoryFlags));
+    if (!parent) {
+        return copy_error("open the directory of", to);
+    }
+    const VolumeCopy unlimited;
+    const VolumeCopy::CheckCanContinue always = [] { return Result<void>(); };
+    const std::string name = target.filename();
+    VolumeCopy::Entry root;
+    const Result<void> copied = VolumeCopy::Pass(unlimited, true, always)
+                                    .visit({AT_FDCWD, from}, {parent.get(), name}, to, 0, root);
+    std::error_code ignored;
+    std::filesystem::remove_all(copied ? from : to, ignored);
+    return copied;
+}
+
 Result<bool> VolumeCopy::update(bool is_paused, const CheckCanContinue& check) {
     Pass pass(*this, is_paused, check);
     const std::string name = "volume";

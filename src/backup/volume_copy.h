@@ -25,6 +25,10 @@ Result<VolumeSurvey> survey_volume(const std::string& path);
 /// this, writes in the same clock tick or through a memory mapping could go unnoticed.
 Result<void> expose_later_writes(const std::string& path, const VolumeSurvey& survey);
 
+/// Moves a directory that no task can change to the path `to`, which must not exist. Across file
+/// systems, it is copied with its owners, modes, links and holes, and then deleted.
+Result<void> move_tree(const std::string& from, const std::string& to);
+
 class VolumeCopy {
 public:
     /// Called between files and blocks. Returning an error interrupts the update.
@@ -48,6 +52,7 @@ public:
     std::string path() const { return directory_ + "/volume"; }
 
 private:
+    friend Result<void> move_tree(const std::string& from, const std::string& to);
     struct Entry;
     class Pass;
     VolumeCopy();

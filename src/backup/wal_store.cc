@@ -41,12 +41,18 @@ WalStore::WalStore(
     : objects_(std::move(objects)), directory_(std::move(directory)), keys_(std::move(keys)) {}
 
 Result<WalStore> WalStore::open(
-    const model::BackupPermit& permit, std::function<bool()> given_up, Duration retry_for
+    const model::BackupPermit& permit,
+    std::function<bool()> given_up,
+    Duration retry_for,
+    io::S3OnWait on_wait
 ) {
     if (permit.wal_directory.empty() || permit.keys.empty()) {
         return fail(ErrorCode::Unimplemented, "the servers are too old for WAL archives");
     }
-    NL_TRY(auto objects, open_permitted_store(permit, std::move(given_up), retry_for));
+    NL_TRY(
+        auto objects,
+        open_permitted_store(permit, std::move(given_up), retry_for, std::move(on_wait))
+    );
     return WalStore(std::move(objects), permit.wal_directory, permit.keys);
 }
 

@@ -76,9 +76,12 @@ public:
         std::string directory,
         std::vector<std::string> keys
     );
-    /// Opens the store of a permit. `given_up` and `retry_for` are as in io::S3Options.
+    /// Opens the store of a permit. The other arguments are as in io::S3Options.
     static Result<WalStore> open(
-        const model::BackupPermit& permit, std::function<bool()> given_up, Duration retry_for
+        const model::BackupPermit& permit,
+        std::function<bool()> given_up,
+        Duration retry_for,
+        io::S3OnWait on_wait = {}
     );
 
     /// From now on, segments and archives are written to a spool in the directory `volume`, and

@@ -36,6 +36,12 @@ inline constexpr std::string_view kRestoreBackup = "restore";
 inline constexpr std::string_view kArchiveWal = "archive";
 /// Restores into a scratch directory, and checks the result.
 inline constexpr std::string_view kTestRestore = "test";
+/// Reads the next part of a repository, as the leader has each one read in turn.
+inline constexpr std::string_view kScrubBackups = "scrub";
+/// These list BackupOrder::path of a backup, restore it into the volume, and offer it for download.
+inline constexpr std::string_view kListFiles = "files";
+inline constexpr std::string_view kRestorePath = "restore-path";
+inline constexpr std::string_view kExportPath = "export";
 
 // Values of BackupPlan::database and BackupPermit::database.
 inline constexpr std::string_view kPostgres = "postgres";
@@ -46,6 +52,8 @@ inline constexpr std::string_view kNoDatabase = "none";
 inline constexpr std::string_view kDatabaseBackupsAttribute = "driver.volume_backup.databases";
 /// Nodes with this attribute can make and restore backups in kTarBackupFormat, and verify restores.
 inline constexpr std::string_view kStreamedBackupsAttribute = "driver.volume_backup.streams";
+/// Nodes with this attribute know the actions from kScrubBackups on.
+inline constexpr std::string_view kFileRestoresAttribute = "driver.volume_backup.files";
 
 /// The value of VolumeBackup::format for a snapshot whose only file is a tar archive of the volume.
 inline constexpr std::string_view kTarBackupFormat = "tar";
@@ -132,6 +140,10 @@ struct BackupOrder {
     bool force{};
     /// True if a user requested this backup.
     bool is_manual{};
+    /// A clean path in the backup, without a leading slash. Empty is the volume's root.
+    std::string path{};
+    /// How many bytes a scrub may read, apart from the files that are known to be damaged.
+    std::int64_t read_limit{};
 
     NL_FIELDS(
         BackupOrder,
@@ -150,7 +162,9 @@ struct BackupOrder {
         (13, as_is),
         (14, is_consistent),
         (15, force),
-        (16, is_manual)
+        (16, is_manual),
+        (17, path),
+        (18, read_limit)
     )
 };
 
@@ -396,6 +410,8 @@ struct VolumeBackupStatus {
     std::string test_warning{};
     /// Why the check of the last restore could not run; empty if it ran, or was not needed.
     std::string restore_warning{};
+    /// True if a user has accepted inconsistent backups of the volume.
+    bool file_by_file{};
 
     NL_FIELDS(
         VolumeBackupStatus,
@@ -425,7 +441,8 @@ struct VolumeBackupStatus {
         (24, last_test_time),
         (25, test_schedule),
         (26, test_warning),
-        (27, restore_warning)
+        (27, restore_warning),
+        (28, file_by_file)
     )
 };
 

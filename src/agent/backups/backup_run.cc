@@ -1,7 +1,6 @@
 #include "agent/backups/backup_run.h"
 
 #include "agent/backups/restore_files.h"
-#include "agent/backups/store_check.h"
 #include "agent/backups/store_listing.h"
 #include "agent/http/buffered_response.h"
 #include "api/backups/backup_status.h"
@@ -150,8 +149,10 @@ Result<void> BackupRun::back_up(WallTime started) {
     }
     io::log_info("server", "wrote the cluster backup {}", record_.summary);
     if (is_scheduled_ && record_.plan.keep > 0) {
-        if (const auto pruned = archive.prune(static_cast<std::size_t>(record_.plan.keep), id);
-            !pruned) {
+        const auto pruned = archive.prune(static_cast<std::size_t>(record_.plan.keep), id);
+        if (!pruned && config.kind == "s3" && pruned.error().code == ErrorCode::PermissionDenied) {
+            record_.summary += "; old backups do not expire, because the key may not delete them";
+        } else if (!pruned) {
             add_problem("cannot delete old backups: " + pruned.error().message);
         }
     }
@@ -217,9 +218,22 @@ Result<void> BackupRun::back_up_only_state(const std::string& id) {
 }
 
 Result<LayerStore> BackupRun::prepare_store(const api::OutputStoreConfig& config, StoreUse use) {
+    // `cluster backup` prints this, and the next listing of the store clears it.
+    const auto report_wait = [this](const Error& reason) {
+        const api::StoreProblem problem{
+            .text = "the store is unavailable: " + reason.message, .store = store_version_
+        };
+        if (const api::Context now = context(); now.state) {
+            if (auto write = api::record_listing_problem(problem, now)) {
+                static_cast<void>(execute(std::move(*write)));
+            }
+        }
+    };
     NL_TRY(
         LayerStore store,
-        open_layer_store(context(), parts_.images, parts_.is_cancelled, kBackupTransferRetry)
+        open_layer_store(
+            context(), parts_.images, parts_.is_cancelled, io::kS3RetryFor, report_wait
+        )
     );
     if (!store.objects) {
         return fail(
@@ -321,9 +335,15 @@ Result<void> BackupRun::back_up_volume(const server::BackupVolume& volume, const
         error.starts_with(model::kUnrestorableBackupPrefix)) {
         return fail(ErrorCode::Unavailable, "{}", error);
     }
+    if (const std::string& damage = known.series[volume.series].damage; !damage.empty()) {
+        return fail(
+            ErrorCode::Unavailable, "its backups may not be restorable, because {}", damage
+        );
+    }
     if (api::last_backup_id(known, volume.series) != api::last_backup_id(before, volume.series) ||
         api::was_always_empty(known.series[volume.series])) {
-        if (!after.warning.empty() && inconsistent_.size() < kRecordedProblemsMax) {
+        if (!after.warning.empty() && !after.file_by_file &&
+            inconsistent_.size() < kRecordedProblemsMax) {
             inconsistent_.push_back(volume.name);
         }
         return {};

@@ -2,6 +2,7 @@
 
 #include "agent/backups/store_mark.h"
 #include "agent/http/buffered_response.h"
+#include "api/backups/backup_scrubs.h"
 #include "api/backups/backup_upkeep.h"
 #include "api/backups/store_identity.h"
 #include "api/handling/writing.h"
@@ -14,6 +15,8 @@ namespace nl::agent {
 namespace {
 
 constexpr Duration kUpkeepInterval = seconds(1);
+/// Looking for a due scrub decrypts the records of all volumes.
+constexpr Duration kScrubCheckInterval = seconds(5);
 constexpr Duration kStoreWatchInterval = seconds(5);
 
 }  // namespace
@@ -31,6 +34,7 @@ BackupUpkeepLoop::~BackupUpkeepLoop() {
 void BackupUpkeepLoop::tick() {
     if (pump_.backend().leader().self && *writes_ == 0) {
         look_after_volumes();
+        start_due_scrub();
         for (api::Outcome& write : survey_.poll([this] { return pump_.backend().context(); })) {
             carry_out("the store", std::move(write));
         }
@@ -49,6 +53,21 @@ void BackupUpkeepLoop::look_after_volumes() {
         if (auto write = api::next_backup_upkeep(volume, context)) {
             carry_out(volume.name, std::move(*write));
         }
+    }
+}
+
+void BackupUpkeepLoop::start_due_scrub() {
+    const api::Context context = pump_.backend().context();
+    if (!context.state) {
+        return;
+    }
+    const Index index = api::backup_records_index(context.state);
+    if (std::exchange(scrub_check_index_, index) == index && io::now() < next_scrub_check_) {
+        return;
+    }
+    next_scrub_check_ = io::now() + kScrubCheckInterval;
+    if (auto write = api::next_scrub(context)) {
+        carry_out("the store", std::move(*write));
     }
 }
 

@@ -23,6 +23,7 @@ public:
 private:
     void tick();
     void look_after_volumes();
+    void start_due_scrub();
     /// Notices when a directory store disappears or returns between backups.
     void watch_store();
     void carry_out(const std::string& subject, api::Outcome write);
@@ -33,6 +34,9 @@ private:
     /// Valid while the store's directory is being read.
     std::future<api::StoreObservation> observation_;
     Instant next_observation_;
+    /// When to look for a due scrub, unless api::backup_records_index() changes earlier.
+    Instant next_scrub_check_;
+    Index scrub_check_index_;
     StoreSurvey survey_{host_volumes_, data_dir_};
     /// The number of writes in flight. Their callbacks may outlive this object.
     std::shared_ptr<std::atomic<int>> writes_ = std::make_shared<std::atomic<int>>(0);

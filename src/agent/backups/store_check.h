@@ -3,19 +3,15 @@
 
 #include "api/runs/output_store.h"
 
-#include <string>
-#include <string_view>
-
 namespace nl::agent {
 
-/// How long the transfers of a cluster backup or restore are retried without progress.
-inline constexpr Duration kBackupTransferRetry = minutes(3);
+/// The test's objects are named like those of a restic repository, so that a bucket's policy treats
+/// them alike. No namespace begins with an underscore.
+inline constexpr const char* kTestLocksDirectory = "_backups/_test/locks/";
 
-/// Returns the prefix without leading, trailing and repeated slashes. Some stores drop those from
-/// the names of objects, but not from the prefix of a listing.
-std::string normalized_store_prefix(std::string_view prefix);
-
-/// Writes, lists, reads and deletes one object. Blocks for at most about 15 seconds.
-Result<void> check_s3_store(const api::OutputStoreConfig& config);
+/// Does to a test object all that backups do, and compares the clocks. If `is_new`, the prefix is
+/// normalized first, unless the bucket has objects under its spelling. Blocks for at most about 15
+/// seconds.
+api::StoreTest check_s3_store(const api::OutputStoreConfig& config, bool is_new);
 
 }  // namespace nl::agent

@@ -34,7 +34,9 @@ StoreListing::StoreListing(
     const auto config = api::output_store(context);
     const auto directory = config ? images.volumes.find(config->volume) : images.volumes.end();
     std::packaged_task<Ids()> list(
-        [store = open_layer_store(context, images, [flag = is_cancelled_] { return flag->load(); }),
+        [store = open_layer_store(
+             context, images, [flag = is_cancelled_] { return flag->load(); }, io::kS3RetryBriefly
+         ),
          identity = api::store_identity(context),
          path = directory == images.volumes.end() ? std::string() : directory->second,
          data_dir,

@@ -4,6 +4,7 @@
 #include "agent/backups/store_check.h"
 #include "agent/backups/store_mark.h"
 #include "agent/images/layer_store.h"
+#include "api/backups/backup_scrubs.h"
 #include "api/backups/cluster_backup.h"
 #include "api/handling/writing.h"
 #include "io/clock.h"
@@ -18,6 +19,9 @@ namespace {
 /// Requests to S3 can cost money, and a bucket cannot be swapped like a disk.
 constexpr Duration kDirectorySurveyInterval = seconds(15);
 constexpr Duration kBucketSurveyInterval = hours(1);
+/// One request finds a revoked key. It also follows each job's report, as of a failed backup.
+constexpr Duration kBucketProbeInterval = minutes(5);
+constexpr Duration kBucketProbePauseMin = seconds(2);
 constexpr Duration kFailedSurveyInterval = seconds(15);
 /// A store that takes longer than this is reported as not responding.
 constexpr Duration kSurveyTimeout = seconds(30);
@@ -73,23 +77,39 @@ StoreSurvey::~StoreSurvey() {
     }
 }
 
-void StoreSurvey::start(const api::Context& context) {
-    due_ = io::now() + kDirectorySurveyInterval;
+void StoreSurvey::note_changes(const api::Context& context) {
+    if (const Index index = api::backup_records_index(context.state); index != records_) {
+        records_ = index;
+        probe_due_ = std::min(probe_due_, started_ + kBucketProbePauseMin);
+        const std::int64_t requested = api::scrub_request_time(context);
+        due_ = std::exchange(request_time_, requested) == requested ? due_ : Instant{};
+    }
+    // `cluster backup` says why it waits.
+    if (const auto cluster =
+            is_bucket_ ? api::cluster_backup_record(context) : api::ClusterBackupRecord{};
+        cluster && cluster->requested != cluster->completed) {
+        probe_due_ = std::min(probe_due_, started_ + kFailedSurveyInterval);
+    }
+}
+
+void StoreSurvey::start(const api::Context& context, bool is_complete) {
+    due_ = is_complete ? io::now() + kDirectorySurveyInterval : due_;
+    probe_due_ = io::now() + kBucketProbeInterval;
+    is_complete_ = is_complete;
     auto config = api::backup_store(context);
     const auto identity = api::store_identity(context);
-    Backups recorded = recorded_backups(context);
+    Backups recorded = is_complete ? recorded_backups(context) : Backups{};
     // A restore from an incomplete copy of the store must fail, and not skip the missing volumes.
     const bool is_restoring = io::exists(data_dir_ + kRestoreManifestFile);
-    if (!config || !identity || recorded.empty() || is_restoring) {
+    if (!config || !identity || is_restoring) {
         return;
     }
     is_bucket_ = config->kind == "s3";
     const auto directory = host_volumes_.find(config->volume);
-    if (!is_bucket_ && directory == host_volumes_.end()) {
+    if (!is_bucket_ && (recorded.empty() || directory == host_volumes_.end())) {
         return;
     }
-    // restic normalizes the prefix.
-    config->prefix = normalized_store_prefix(config->prefix);
+    config->prefix = api::restic_store_prefix(config->prefix);
     std::packaged_task<Result<Backups>()> list(
         [store = *config,
          path = is_bucket_ ? std::string() : directory->second,
@@ -99,7 +119,10 @@ void StoreSurvey::start(const api::Context& context) {
          flag = is_cancelled_]() -> Result<Backups> {
             const auto is_cancelled = [flag] { return flag->load(); };
             if (path.empty()) {
-                NL_TRY(const auto bucket, open_s3_store(store, is_cancelled));
+                NL_TRY(const auto bucket, open_s3_store(store, is_cancelled, io::kS3RetryBriefly));
+                if (all.empty()) {
+                    NL_TRY_VOID(bucket->list(kTestLocksDirectory));
+                }
                 return missing_backups(*bucket, all, false);
             }
             // The wrong directory is reported by itself, and says nothing about the store.
@@ -127,8 +150,10 @@ std::vector<api::Outcome> StoreSurvey::poll(const std::function<api::Context()>&
         due_ = {};
     }
     if (!listing_.valid()) {
-        if (io::now() >= due_) {
-            start(context);
+        note_changes(context);
+        if (const bool is_due = io::now() >= due_;
+            is_due || (is_bucket_ && io::now() >= probe_due_)) {
+            start(context, is_due);
         }
         return {};
     }
@@ -148,7 +173,13 @@ std::vector<api::Outcome> StoreSurvey::poll(const std::function<api::Context()>&
             missing.error().message
         );
     } else {
-        due_ = io::now() + (is_bucket_ ? kBucketSurveyInterval : kDirectorySurveyInterval);
+        // A backup that is missing has a condition, which should end soon after its return.
+        const bool lacks_any =
+            std::ranges::any_of(*missing, [](const auto& entry) { return !entry.second.empty(); });
+        const Duration interval = !is_bucket_ ? kDirectorySurveyInterval
+                                  : lacks_any ? kBucketProbeInterval
+                                              : kBucketSurveyInterval;
+        due_ = is_complete_ ? io::now() + interval : due_;
         for (const auto& [repository, ids] : *missing) {
             if (const auto known = api::backup_record(context, repository);
                 known && known->missing != ids) {

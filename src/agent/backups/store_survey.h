@@ -30,7 +30,10 @@ private:
     /// The IDs of backups, by repository.
     using Backups = Map<std::vector<std::string>>;
 
-    void start(const api::Context& context);
+    /// Unless `is_complete`, it makes one request, which shows only whether the bucket is there.
+    void start(const api::Context& context, bool is_complete);
+    /// Brings the next listing forward if there is a reason to doubt the last one.
+    void note_changes(const api::Context& context);
 
     StringMap host_volumes_;
     std::string data_dir_;
@@ -38,7 +41,12 @@ private:
     std::int64_t store_{};
     Instant started_;
     bool is_bucket_{};
+    bool is_complete_{};
     Instant due_;
+    Instant probe_due_;
+    /// The api::backup_records_index() and the api::scrub_request_time() that were last seen.
+    Index records_;
+    std::int64_t request_time_{};
     /// Valid while the store is being listed. The result has the missing backups.
     std::future<Result<Backups>> listing_;
     std::shared_ptr<std::atomic<bool>> is_cancelled_ = std::make_shared<std::atomic<bool>>(false);

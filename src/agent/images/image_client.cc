@@ -4,6 +4,7 @@
 #include "agent/images/layer_files.h"
 #include "api/handling/body.h"
 #include "io/clock.h"
+#include "io/s3/s3_objects.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -200,6 +201,27 @@ Result<std::vector<std::string>> ImageClient::tags(const std::string& name) cons
     }
     std::ranges::sort(out);
     return out;
+}
+
+ImageClient explaining_store_waits(
+    ImageClient client, std::function<void(const std::string&)> print
+) {
+    client.ask = [ask = client.ask, print = std::move(print)](api::Request request) {
+        if (request.method == "PUT" && request.path.contains("/manifest/")) {
+            // A request that waits cannot say why, so the first one does not wait.
+            api::Request first = request;
+            first.query.push_back({"retry", "false"});
+            auto response = ask(std::move(first));
+            if (!response || response->status < 500 ||
+                image_error_code(response->status) != ErrorCode::Unavailable) {
+                return response;
+            }
+            print(io::describe_store_wait({ErrorCode::Unavailable, std::string(response->content())}
+            ));
+        }
+        return ask(std::move(request));
+    };
+    return client;
 }
 
 }  // namespace nl::agent

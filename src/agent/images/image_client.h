@@ -57,4 +57,9 @@ struct ImageClient {
     Result<std::vector<std::string>> tags(const std::string& name) const;
 };
 
+/// Returns a client that calls `print` with the reason before it waits for the cluster's store.
+ImageClient explaining_store_waits(
+    ImageClient client, std::function<void(const std::string&)> print
+);
+
 }  // namespace nl::agent

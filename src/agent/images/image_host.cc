@@ -252,7 +252,8 @@ ImageHost::Answer ImageHost::replicate(const api::AskImages& call) {
         }
     }
     const api::Context context = parts_.contexts.make();
-    NL_TRY(const LayerStore store, open_store(context));
+    const Duration retry_for = call.is_impatient ? io::kS3RetryBriefly : io::kS3RetryFor;
+    NL_TRY(const LayerStore store, open_store(context, retry_for));
     const api::ImageAnswer out{
         .architecture = architecture_in(files_.path(key_of(call.layers.front()))),
         .store = store.identity
@@ -278,7 +279,8 @@ ImageHost::Answer ImageHost::replicate(const api::AskImages& call) {
             );
             if (!put) {
                 return fail(
-                    ErrorCode::Unavailable,
+                    put.error().code == ErrorCode::PermissionDenied ? ErrorCode::InvalidArgument
+                                                                    : ErrorCode::Unavailable,
                     "failed to write a layer to the output store: {}",
                     put.error().message
                 );
@@ -361,7 +363,7 @@ Result<std::int64_t> ImageHost::ensure_layer(const std::string& ns, const std::s
             return files_.use(key);
         }
     }
-    if (const auto store = open_store(context); store && store->objects) {
+    if (const auto store = open_store(context, io::kS3RetryFor); store && store->objects) {
         std::int64_t offset = 0;
         const auto take = [&](BytesView chunk) {
             const std::int64_t at = std::exchange(offset, offset + std::ssize(chunk));
@@ -407,8 +409,9 @@ std::future<Result<Bytes>> ImageHost::ask_server(
     return out;
 }
 
-Result<LayerStore> ImageHost::open_store(const api::Context& context) {
-    return open_layer_store(context, parts_.options.images, [this] { return is_stopping_.load(); });
+Result<LayerStore> ImageHost::open_store(const api::Context& context, Duration retry_for) {
+    const auto is_stopping = [this] { return is_stopping_.load(); };
+    return open_layer_store(context, parts_.options.images, is_stopping, retry_for);
 }
 
 }  // namespace nl::agent

@@ -72,7 +72,7 @@ private:
     std::future<Result<Bytes>> ask_server(
         const std::string& address, const api::AskImages& call, Duration timeout
     );
-    Result<LayerStore> open_store(const api::Context& context);
+    Result<LayerStore> open_store(const api::Context& context, Duration retry_for);
 
     // image_sweep.cc
     void sweep_later();

@@ -65,7 +65,7 @@ Result<void> ImageHost::remove_expired() {
     if (expired.empty()) {
         return {};
     }
-    NL_TRY(const LayerStore store, open_store(context));
+    NL_TRY(const LayerStore store, open_store(context, io::kS3RetryBriefly));
     std::set<std::string> objects;
     for (const api::StoredImage* image : expired) {
         NL_TRY_VOID(remove_image(*image));
@@ -123,7 +123,7 @@ Result<void> ImageHost::sweep_files(Index least, bool fetches) {
         return {};
     }
     NL_TRY(const auto images, api::stored_images(context));
-    NL_TRY(const LayerStore store, open_store(context));
+    NL_TRY(const LayerStore store, open_store(context, io::kS3RetryBriefly));
     Map<std::pair<std::string, std::string>> wanted;
     std::set<std::string> in_store;
     for (const api::StoredImage& image : images) {

@@ -12,7 +12,10 @@ std::string layer_prefix(const std::string& region) {
 }
 
 Result<std::unique_ptr<drivers::OutputStore>> open_s3_store(
-    const api::OutputStoreConfig& store, std::function<bool()> given_up, Duration retry_for
+    const api::OutputStoreConfig& store,
+    std::function<bool()> given_up,
+    Duration retry_for,
+    io::S3OnWait on_wait
 ) {
     static constexpr Duration kUrlLifetime = minutes(15);
     const auto sign = [store](const protocol::OutputAccess& access, const auto&) {
@@ -35,7 +38,11 @@ Result<std::unique_ptr<drivers::OutputStore>> open_s3_store(
         return Result<protocol::OutputPermit>(std::move(permit));
     };
     return drivers::open_output_store(
-        {.ask = sign, .volume_path = {}, .given_up = std::move(given_up), .retry_for = retry_for},
+        {.ask = sign,
+         .volume_path = {},
+         .given_up = std::move(given_up),
+         .retry_for = retry_for,
+         .on_wait = std::move(on_wait)},
         {}
     );
 }
@@ -44,7 +51,8 @@ Result<LayerStore> open_layer_store(
     const api::Context& context,
     const ImageSettings& settings,
     std::function<bool()> given_up,
-    Duration retry_for
+    Duration retry_for,
+    io::S3OnWait on_wait
 ) {
     NL_TRY(const api::OutputStoreConfig store, api::output_store(context));
     LayerStore out{nullptr, "", layer_prefix(context.agent->region)};
@@ -53,7 +61,9 @@ Result<LayerStore> open_layer_store(
         out.objects = drivers::open_output_directory(at->second, std::move(given_up));
         out.identity = "volume " + store.volume;
     } else if (store.kind == "s3") {
-        NL_TRY(out.objects, open_s3_store(store, std::move(given_up), retry_for));
+        NL_TRY(
+            out.objects, open_s3_store(store, std::move(given_up), retry_for, std::move(on_wait))
+        );
         out.identity = fmt::format("s3 {}/{}/{}", store.endpoint, store.bucket, store.prefix);
     }
     return out;

@@ -29,14 +29,19 @@ Result<LayerStore> open_layer_store(
     const api::Context& context,
     const ImageSettings& settings,
     std::function<bool()> given_up,
-    Duration retry_for = {}
+    Duration retry_for = io::kS3RetryFor,
+    io::S3OnWait on_wait = {}
 );
 
 /// Returns the prefix of a region's layers in the store.
 std::string layer_prefix(const std::string& region);
-/// Opens an S3 store with the credentials in `store`. `retry_for` is as in io::S3Options.
+/// Opens an S3 store with the credentials in `store`. The other arguments are as in
+/// io::S3Options.
 Result<std::unique_ptr<drivers::OutputStore>> open_s3_store(
-    const api::OutputStoreConfig& store, std::function<bool()> given_up, Duration retry_for = {}
+    const api::OutputStoreConfig& store,
+    std::function<bool()> given_up,
+    Duration retry_for = io::kS3RetryFor,
+    io::S3OnWait on_wait = {}
 );
 
 }  // namespace nl::agent

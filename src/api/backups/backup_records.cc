@@ -3,6 +3,8 @@
 #include "api/backups/empty_volume.h"
 #include "api/cluster/internal_record.h"
 #include "base/bytes.h"
+#include "base/percent_encoding.h"
+#include "base/strings.h"
 #include "crypto/hash.h"
 #include "policy/variable_items.h"
 #include "server/backups/backup_jobs.h"
@@ -67,6 +69,41 @@ std::vector<std::string> recorded_repositories(const Context& context) {
         // Other records start with an underscore, which no namespace does.
         if (!name.starts_with('_')) {
             out.push_back(std::move(name));
+        }
+    }
+    return out;
+}
+
+Index backup_records_index(const state::Snapshot& state) {
+    Index out;
+    for (const state::VariableRow& row : state.variables(kStoreNamespace, kBackupRecordsPath)) {
+        // Archivers report every few seconds.
+        if (!row.meta.path.starts_with(kArchiveRecordsPath)) {
+            out = std::max(out, row.meta.modify_index);
+        }
+    }
+    return out;
+}
+
+std::vector<RecordedRepository> repositories_in_use(const Context& context) {
+    std::vector<RecordedRepository> out;
+    for (const std::string& repository : recorded_repositories(context)) {
+        // This reverses backup_repository_name().
+        const auto parts = strings::split(repository, "/");
+        if (parts.size() != 3) {
+            continue;
+        }
+        const std::string name = percent_decode_lenient(strings::replace_all(parts[2], "=", "%"));
+        auto volumes =
+            server::find_backup_volumes(context.state, std::string(parts[0]), name, parts[1], "");
+        BackupRecord record = volumes.empty()
+                                  ? BackupRecord{}
+                                  : backup_record(context, repository).value_or(BackupRecord{});
+        std::erase_if(volumes, [&](const auto& volume) {
+            return volume.name != name || !record.series.contains(volume.series);
+        });
+        if (!volumes.empty()) {
+            out.push_back({repository, std::move(record), std::move(volumes)});
         }
     }
     return out;

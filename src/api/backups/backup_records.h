@@ -8,6 +8,7 @@
 #include "api/outcome.h"
 #include "api/runs/output_store.h"
 #include "model/volume_backup.h"
+#include "server/backups/backup_volumes.h"
 
 #include <functional>
 #include <string>
@@ -56,6 +57,13 @@ struct BackupSeries {
     bool has_dump{};
     /// When the store got its first backup of the volume; 0 if an earlier release made it.
     std::int64_t first_backup_time{};
+    /// The rest stays empty until state::has_backup_verification().
+    /// How many of the latest backups were inconsistent, including those that have expired.
+    std::int64_t inconsistent_count{};
+    /// True if a user has accepted inconsistent backups.
+    bool file_by_file{};
+    /// As in RepositoryFindings, until a backup has been made that does not depend on that data.
+    std::string damage;
     NL_FIELDS(
         BackupSeries,
         (1, backup_time),
@@ -76,12 +84,45 @@ struct BackupSeries {
         (16, was_empty),
         (17, restore_warning),
         (18, has_dump),
-        (19, first_backup_time)
+        (19, first_backup_time),
+        (20, inconsistent_count),
+        (21, file_by_file),
+        (22, damage)
     )
 };
 
 /// Returns true if every backup has found the volume empty.
 bool was_always_empty(const BackupSeries& series);
+
+/// The progress of a repository's verification (backup_scrubs.h).
+struct ScrubRecord {
+    RepositoryFindings findings{};
+    /// Why the last scrub could not finish; empty if it did.
+    std::string error{};
+    /// When the last scrub was started, and when the last report arrived.
+    std::int64_t start_time{};
+    std::int64_t end_time{};
+    /// When the latest round began, and when one last had read all files.
+    std::int64_t round_start_time{};
+    std::int64_t round_end_time{};
+    /// Since when there has been an error or damage, and when a failed test last asked for a round.
+    std::int64_t problem_time{};
+    std::int64_t request_time{};
+    /// The bytes that were read on the day of `end_time`.
+    std::int64_t day_bytes{};
+    NL_FIELDS(
+        ScrubRecord,
+        (1, findings),
+        (2, error),
+        (3, start_time),
+        (4, end_time),
+        (5, round_start_time),
+        (6, round_end_time),
+        (7, problem_time),
+        (8, request_time),
+        (9, day_bytes)
+    )
+};
 
 /// Metadata of one repository, which all volumes with the same namespace, type and name share.
 struct BackupRecord {
@@ -100,6 +141,8 @@ struct BackupRecord {
     PackFacts packs{};
     /// The IDs of the recorded backups that the leader did not find when it last listed the store.
     std::vector<std::string> missing{};
+    /// Empty until state::has_backup_verification().
+    ScrubRecord scrub{};
     NL_FIELDS(
         BackupRecord,
         (1, series),
@@ -110,7 +153,8 @@ struct BackupRecord {
         (6, broken),
         (7, copied_archive),
         (8, packs),
-        (9, missing)
+        (9, missing),
+        (10, scrub)
     )
 };
 
@@ -159,6 +203,17 @@ Result<ArchiveRecords> archive_records(const Context& context, const std::string
 
 /// Returns the names of the repositories that have a record.
 std::vector<std::string> recorded_repositories(const Context& context);
+/// Returns an index that rises when a job reports a result, or a setting of backups changes.
+Index backup_records_index(const state::Snapshot& state);
+
+struct RecordedRepository {
+    std::string name;
+    BackupRecord record;
+    /// The existing volumes that have been backed up into it, or for which that was attempted.
+    std::vector<server::BackupVolume> volumes;
+};
+/// Returns the repositories that have such volumes, and whose records this server can decrypt.
+std::vector<RecordedRepository> repositories_in_use(const Context& context);
 
 using AfterBackupWrite = std::function<Outcome(const Context&)>;
 /// These functions apply `change` to the latest value, store the result, and call `then`. A key is

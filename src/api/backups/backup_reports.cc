@@ -93,7 +93,91 @@ void record_backup(BackupRecord& record, const model::BackupReport& report, Wall
     }
 }
 
+void record_scrub(
+    BackupRecord& record,
+    const model::BackupOrder& order,
+    const std::string& error,
+    RepositoryFindings found,
+    WallTime now
+) {
+    ScrubRecord& scrub = record.scrub;
+    scrub.day_bytes =
+        found.bytes_read + (is_same_day(WallTime{scrub.end_time}, now) ? scrub.day_bytes : 0);
+    scrub.end_time = now.unix_ns;
+    scrub.error = error.substr(0, kBackupErrorBytesMax);
+    const bool has_problem = !error.empty() || !found.damage.empty();
+    scrub.problem_time = !has_problem              ? 0
+                         : scrub.problem_time != 0 ? scrub.problem_time
+                                                   : now.unix_ns;
+    if (!error.empty()) {
+        return;
+    }
+    if (order.read_limit > 0 && scrub.findings.cursor.empty()) {
+        scrub.round_start_time = scrub.start_time;
+    }
+    if (order.read_limit > 0 && found.cursor.empty()) {
+        scrub.round_end_time = now.unix_ns;
+        record.verify_time = has_problem ? record.verify_time : now.unix_ns;
+    }
+    for (auto& [id, series] : record.series) {
+        series.damage = found.damage;
+    }
+    scrub.findings = std::move(found);
+}
+
+void record_backup_findings(
+    BackupRecord& record,
+    const model::BackupReport& report,
+    const RepositoryFindings& found,
+    WallTime now
+) {
+    ScrubRecord& scrub = record.scrub;
+    BackupSeries& own = record.series[report.series];
+    if (!found.damage.empty()) {
+        own.damage = found.damage;
+        scrub.problem_time = scrub.problem_time != 0 ? scrub.problem_time : now.unix_ns;
+    }
+    if (report.backup_id.empty()) {
+        return;
+    }
+    own.inconsistent_count = report.warning.empty() ? 0 : own.inconsistent_count + 1;
+    scrub.findings.damaged_files = found.damaged_files;
+    if (found.damage.empty()) {
+        scrub.findings.has_broken_backups =
+            scrub.findings.has_broken_backups || found.has_broken_backups || !own.damage.empty();
+        own.damage.clear();
+        scrub.problem_time = scrub.error.empty() ? 0 : scrub.problem_time;
+    }
+}
+
+/// A test that was skipped has a warning.
+bool has_failed_check(const model::BackupOrder& order, const model::BackupReport& report) {
+    return !report.error.empty() && report.warning.empty() &&
+           (order.action == model::kVerifyBackups || order.action == model::kTestRestore);
+}
+
 }  // namespace
+
+bool is_same_day(WallTime a, WallTime b) {
+    return a.unix_ns / hours(24).ns == b.unix_ns / hours(24).ns;
+}
+
+void record_findings(
+    BackupRecord& record,
+    const model::BackupOrder& order,
+    const model::BackupReport& report,
+    RepositoryFindings found,
+    WallTime now
+) {
+    found.damage = found.damage.substr(0, kBackupErrorBytesMax);
+    if (order.action == model::kScrubBackups) {
+        record_scrub(record, order, report.error, std::move(found), now);
+    } else if (order.action == model::kBackUp && !report.series.empty()) {
+        record_backup_findings(record, report, found, now);
+    } else if (has_failed_check(order, report)) {
+        record.scrub.request_time = now.unix_ns;
+    }
+}
 
 void record_audit(BackupRecord& record, const model::BackupReport& report) {
     // A backup that has ended since then may have repaired the problem. If not, the next audit
@@ -160,13 +244,9 @@ void record_packs(
     const model::BackupReport& report,
     const PackFacts& packs
 ) {
-    // A test that was skipped has a warning.
-    const bool has_failed_check =
-        !report.error.empty() && report.warning.empty() &&
-        (order.action == model::kVerifyBackups || order.action == model::kTestRestore);
     if (order.action == model::kBackUp && !packs.digest.empty()) {
         record.packs = packs;
-    } else if (has_failed_check || packs.may_have_loss) {
+    } else if (has_failed_check(order, report) || packs.may_have_loss) {
         record.packs.may_have_loss = true;
     }
 }

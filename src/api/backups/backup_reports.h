@@ -22,6 +22,17 @@ void record_packs(
     const model::BackupReport& report,
     const PackFacts& packs
 );
+/// Records the damage that a backup or a scrub has found, and counts inconsistent backups. It needs
+/// state::has_backup_verification(), and follows record_backup_report().
+void record_findings(
+    BackupRecord& record,
+    const model::BackupOrder& order,
+    const model::BackupReport& report,
+    RepositoryFindings found,
+    WallTime now
+);
+/// Returns true if the times are on the same day in UTC, for which the limit on scrubs holds.
+bool is_same_day(WallTime a, WallTime b);
 void record_archive_report(
     ArchiveRecords& records, const model::BackupReport& report, WallTime now
 );

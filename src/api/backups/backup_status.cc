@@ -371,8 +371,12 @@ Result<model::VolumeBackupStatus> backup_status(
         add_backup_schedule(context, *job, recorded, out);
     }
     add_backup_problem(out, lacking);
+    out.file_by_file = own.file_by_file;
     if (!record.verify_error.empty()) {
         add_backup_problem(out, "the last verification failed: " + record.verify_error);
+    }
+    if (!own.damage.empty() && !own.error.contains(own.damage)) {
+        add_backup_problem(out, "the backups may not be restorable, because " + own.damage);
     }
     add_backup_problem(out, archiving_problem(volume, context));
     const RecoveryProblems recovery = recovery_problems(volume, context);

@@ -7,6 +7,7 @@
 #include "api/backups/probe_name.h"
 #include "api/backups/restore_facts.h"
 #include "api/backups/store_identity.h"
+#include "api/backups/volume_deletion.h"
 #include "api/handling/access.h"
 #include "api/handling/params.h"
 #include "api/handling/writing.h"
@@ -76,6 +77,17 @@ Result<server::BackupVolume> volume_of_task(const BackupTask& task, const Contex
 
 // ---- credentials
 
+bool writes_to_volume(const model::BackupOrder& order) {
+    return order.action == model::kRestoreBackup || order.action == model::kRestorePath;
+}
+
+/// Returns true if the action needs only the store, so that the volume need not exist.
+bool reads_only_store(std::string_view action) {
+    return action == model::kVerifyBackups || action == model::kListBackups ||
+           action == model::kScrubBackups || action == model::kListFiles ||
+           action == model::kExportPath;
+}
+
 bool orders_exclude(const model::BackupOrder& a, const model::BackupOrder& b) {
     const auto has = [&](std::string_view action) {
         return a.action == action || b.action == action;
@@ -85,8 +97,11 @@ bool orders_exclude(const model::BackupOrder& a, const model::BackupOrder& b) {
         // An archiver does not use restic. A restore waits until it has uploaded the last WAL.
         return shares_volume && (has(model::kRestoreBackup) || a.action == b.action);
     }
-    // A test only reads, and must not delay a real restore.
-    if (has(model::kListBackups) || (has(model::kTestRestore) && has(model::kRestoreBackup))) {
+    // Tests and scrubs only read, and must not delay a real restore.
+    const bool has_check = has(model::kTestRestore) || has(model::kScrubBackups);
+    const bool has_restore = has(model::kRestoreBackup) || has(model::kRestorePath);
+    if (has(model::kListBackups) || has(model::kListFiles) || has(model::kExportPath) ||
+        (has_check && has_restore)) {
         return false;
     }
     return shares_volume || (a.from_type == b.from_type && a.from_name == b.from_name);
@@ -190,7 +205,7 @@ Result<std::vector<std::string>> backup_volume_paths(
                 volume.name
             );
         }
-        if (at->second.read_only && task.order.action == model::kRestoreBackup) {
+        if (at->second.read_only && writes_to_volume(task.order)) {
             return fail(ErrorCode::InvalidArgument, "volume \"{}\" is read-only", volume.name);
         }
         return std::vector{at->second.path};
@@ -312,7 +327,16 @@ Result<void> permit_volume(
     }
     out.series = volume.series;
     out.node = volume.type == "csi" ? volume.type : node.name;
-    if (task.order.action == model::kRestoreBackup) {
+    // An older agent would verify the backups instead, and report success.
+    if (task.order.action == model::kRestorePath &&
+        !node.attributes.contains(model::kFileRestoresAttribute)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "the agent on node \"{}\" is too old to restore single files: upgrade it",
+            node.name
+        );
+    }
+    if (writes_to_volume(task.order)) {
         for (const state::AllocView other :
              context.state.allocs_of_job(volume.namespace_, task.alloc.job_id())) {
             if (other.id() != task.alloc.id()) {
@@ -323,6 +347,8 @@ Result<void> permit_volume(
                 );
             }
         }
+    }
+    if (task.order.action == model::kRestoreBackup) {
         NL_TRY_VOID(check_volume_unused(context, volume));
         // The user stopped the job in order to restore, so wait for it to exit.
         if (const auto ending = server::volume_users(context.state, volume); !ending.empty()) {
@@ -342,7 +368,7 @@ Result<void> permit_volume(
         )
     );
     const model::BackupOrder& order = task.order;
-    const bool is_other = order.action == model::kRestoreBackup && !order.backup_id.empty();
+    const bool is_other = writes_to_volume(order) && !order.backup_id.empty();
     const BackupSeries& series = record.series[is_other ? order.backup_id : volume.series];
     out.continues = series.continues;
     out.size_bytes = series.size_bytes;
@@ -435,6 +461,8 @@ Result<PermitFacts> permit_facts(const BackupTask& task, const Context& context)
     }
     NL_TRY(const BackupRecord record, backup_record(context, repository));
     out.packs = record.packs;
+    out.findings = record.scrub.findings;
+    out.findings.bytes_read = 0;
     return out;
 }
 
@@ -458,8 +486,11 @@ Outcome give_backup_permit(const Request& request, const PathValues&, const Cont
         NL_TRY_VOID(permit_archiver(task, *node, context, out));
     } else if (out.waits_for.empty()) {
         NL_TRY_VOID(permit_store(task, *node, context, out));
-        if (action != model::kVerifyBackups && action != model::kListBackups) {
+        if (!reads_only_store(action)) {
             NL_TRY_VOID(permit_volume(task, *node, context, out));
+        } else if (const auto own = volume_of_task(task, context);
+                   own && (action == model::kListFiles || action == model::kExportPath)) {
+            out.series = own->series;
         } else if (const auto volumes = server::find_backup_volumes(
                        context.state, task.alloc.namespace_(), task.order.name, task.order.type, ""
                    );
@@ -673,20 +704,28 @@ Outcome store_backup_report(
         return handle_archive_report(repository, report, context);
     }
     NL_TRY(const BackupRecord known, backup_record(context, repository));
-    if (order.action != model::kBackUp && order.action != model::kTestRestore && !report.listed &&
-        known.backups.empty()) {
+    if (order.action != model::kBackUp && order.action != model::kTestRestore &&
+        order.action != model::kScrubBackups && !report.listed && known.backups.empty()) {
         return json_response("{}");  // A mistyped name leaves no record.
     }
     return change_backup_record(
         context,
         repository,
-        [order, report, facts, started, now = context.wall](BackupRecord& record) {
+        [order,
+         report,
+         facts,
+         started,
+         now = context.wall,
+         has_findings = state::has_backup_verification(context.state)](BackupRecord& record) {
             record_backup_report(record, order, report, started, now);
             if (const auto own = record.series.find(report.series);
                 own != record.series.end() && !report.backup_id.empty()) {
                 own->second.has_dump = facts.has_dump;
             }
             record_packs(record, order, report, facts.packs);
+            if (has_findings) {
+                record_findings(record, order, report, facts.findings, now);
+            }
         },
         [ns,
          id = report.series,
@@ -698,6 +737,21 @@ Outcome store_backup_report(
             return json_response("{}");
         }
     );
+}
+
+/// Returns the volume if it was created for this restore, so that it has never had any data.
+const model::HostVolume* volume_created_for(const BackupTask& task, const Context& context) {
+    const auto volume = volume_of_task(task, context);
+    if (!volume || task.order.action != model::kRestoreBackup) {
+        return nullptr;
+    }
+    const model::HostVolume* row = context.state.host_volume(volume->namespace_, volume->series);
+    const auto facts = restore_facts(*volume, task.order, context);
+    // The volume of a lost node is in the same state while it is restored elsewhere.
+    const bool is_new = row != nullptr && row->state == model::kVolumeRestoring &&
+                        row->stale_node_id.empty() && row->move_node_id.empty() && facts &&
+                        !facts->replaces_lost;
+    return is_new ? row : nullptr;
 }
 
 Outcome handle_backup_report(const Request& request, const PathValues&, const Context& context) {
@@ -714,6 +768,12 @@ Outcome handle_backup_report(const Request& request, const PathValues&, const Co
                                facts](const Context& c) {
         return store_backup_report(ns, order, started, report, facts, c);
     };
+    if (const model::HostVolume* unused =
+            facts.has_no_backup ? volume_created_for(task, context) : nullptr) {
+        return delete_host_volume(*unused, false, context, [store_report](const Context& c, Index) {
+            return store_report(c);
+        });
+    }
     return record_store_observation(task.alloc.node_id().str(), facts.store, context, store_report);
 }
 

@@ -1,16 +1,20 @@
 // Routes to back up, verify, list and restore volumes, which Nomad does not have. Each validates
 // the request and registers a job (server/backups/backup_jobs.h).
+#include "api/allocations/byte_stream.h"
 #include "api/backups/backup_records.h"
 #include "api/backups/backup_schedules.h"
+#include "api/backups/backup_scrubs.h"
 #include "api/backups/backup_status.h"
 #include "api/backups/cluster_backup.h"
 #include "api/backups/inconsistent_backups.h"
 #include "api/handling/access.h"
 #include "api/handling/body.h"
 #include "api/handling/params.h"
+#include "api/handling/writing.h"
 #include "api/jobs/job_handlers.h"
 #include "api/status.h"
 #include "api/volumes/volume_nodes.h"
+#include "base/strings.h"
 #include "base/value_access.h"
 #include "model/csi.h"
 #include "server/backups/backup_databases.h"
@@ -34,6 +38,7 @@ constexpr std::size_t kVolumesNamedMax = 8;
 constexpr std::size_t kBackupCommandBytesMax = 16U << 10;
 /// The escaped name must be a valid directory name.
 constexpr std::size_t kBackupNameBytesMax = 200;
+constexpr std::size_t kRestoredPathBytesMax = 4096;
 
 // ---- volume lookup and access control
 
@@ -519,11 +524,12 @@ Result<void> parse_restore_target(
     return check_database_support(context, order.node_id, "restoring to a time");
 }
 
-Outcome restore_volume(const Request& request, const PathValues& path, const Context& context) {
-    NL_TRY(const BackupVolume volume, requested_volume(request, path[0], context));
-    NL_TRY(const Value body, optional_body(request));
+/// Reads which backup is meant, and checks the permissions that every kind of restore needs.
+Result<model::BackupOrder> restore_order(
+    std::string_view action, const BackupVolume& volume, const Value& body, const Context& context
+) {
     const std::string& ns = volume.namespace_;
-    model::BackupOrder order = backup_order_for(model::kRestoreBackup, volume);
+    model::BackupOrder order = backup_order_for(action, volume);
     if (std::string name = text_member(body, "From"); !name.empty()) {
         order.from_name = std::move(name);
     }
@@ -534,10 +540,17 @@ Outcome restore_volume(const Request& request, const PathValues& path, const Con
     order.backup_id = text_member(body, "BackupID");
     order.replace = bool_member(body, "Replace");
     if (order.backup_id.size() > kBackupNameBytesMax) {
-        return text_response(400, "invalid backup ID: expected 8 hexadecimal digits");
+        return fail(ErrorCode::InvalidArgument, "invalid backup ID: expected 8 hexadecimal digits");
     }
     NL_TRY_VOID(check_mount_permission(context, ns, volume.type, volume.name, true));
     NL_TRY_VOID(check_mount_permission(context, ns, order.from_type, order.from_name, false));
+    return order;
+}
+
+Outcome restore_volume(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(const BackupVolume volume, requested_volume(request, path[0], context));
+    NL_TRY(const Value body, optional_body(request));
+    NL_TRY(model::BackupOrder order, restore_order(model::kRestoreBackup, volume, body, context));
     NL_TRY_VOID(check_volume_unused(context, volume));
     NL_TRY_VOID(check_backup_place(context, volume));
     NL_TRY_VOID(parse_restore_target(body, context, order));
@@ -548,11 +561,168 @@ Outcome restore_volume(const Request& request, const PathValues& path, const Con
     return replaces_volume ? inherit_backup_schedule(volume, context, start) : start(context);
 }
 
+Result<void> check_has_verification(const Context& context, std::string_view feature) {
+    if (state::has_backup_verification(context.state)) {
+        return {};
+    }
+    return fail(
+        ErrorCode::InvalidArgument,
+        "some servers are too old for {}: {}",
+        feature,
+        state::kRaiseLevelAdvice
+    );
+}
+
+Result<std::string> parse_backup_path(const std::string& given) {
+    if (given.size() > kRestoredPathBytesMax || given.contains('\0') ||
+        ("/" + given + "/").contains("/../")) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "the path must begin at the volume's root, and have at most {} bytes and no \"..\"",
+            kRestoredPathBytesMax
+        );
+    }
+    return strings::clean_path("/" + given).substr(1);
+}
+
+/// Returns the node that reads a backup's files: the volume's own if it can, for restic's cache.
+Result<std::string> file_reading_node(const BackupVolume& volume, const Context& context) {
+    NL_TRY(const OutputStoreConfig store, backup_store(context));
+    std::string out;
+    for (const model::Node& node : context.state.nodes()) {
+        if (check_backup_node(node, store) &&
+            node.attributes.contains(model::kFileRestoresAttribute) &&
+            (out.empty() || node.id.str() == volume.node_id)) {
+            out = node.id.str();
+        }
+    }
+    if (out.empty()) {
+        NL_TRY_VOID(any_backup_node(context, store));
+        return fail(
+            ErrorCode::InvalidArgument,
+            "the nodes are too old to read single files of a backup: upgrade one"
+        );
+    }
+    return out;
+}
+
+Outcome start_path_job(
+    std::string_view action, const Request& request, const std::string& name, const Context& context
+) {
+    NL_TRY_VOID(check_has_verification(context, "single files of a backup"));
+    NL_TRY(const Value body, optional_body(request));
+    auto volume = requested_volume(request, name, context);
+    const bool needs_volume = action == model::kRestorePath;
+    const std::string ns = namespace_of(request);
+    if (!volume && volume.error().code == ErrorCode::NotFound && !needs_volume &&
+        context.state.namespace_(ns) != nullptr) {
+        const std::string type = text_param(request, "type");
+        volume = BackupVolume{ns, type.empty() ? "host" : type, name, "", false, ""};
+    }
+    NL_TRY_VOID(volume);
+    NL_TRY(model::BackupOrder order, restore_order(action, *volume, body, context));
+    NL_TRY(order.path, parse_backup_path(text_member(body, "Path")));
+    NL_TRY_VOID(parse_restore_target(body, context, order));
+    if (needs_volume) {
+        NL_TRY_VOID(check_backup_place(context, *volume));
+    } else {
+        NL_TRY(order.node_id, file_reading_node(*volume, context));
+    }
+    return start_backup_job(ns, "", order, context);
+}
+
+Outcome list_backup_files(const Request& request, const PathValues& path, const Context& context) {
+    return start_path_job(model::kListFiles, request, path[0], context);
+}
+
+Outcome restore_volume_path(
+    const Request& request, const PathValues& path, const Context& context
+) {
+    return start_path_job(model::kRestorePath, request, path[0], context);
+}
+
+Outcome export_backup_path(const Request& request, const PathValues& path, const Context& context) {
+    return start_path_job(model::kExportPath, request, path[0], context);
+}
+
+Outcome download_export(const Request& request, const PathValues&, const Context& context) {
+    const std::string ns = namespace_of(request);
+    for (const state::AllocView alloc :
+         context.state.allocs_of_job(ns, text_param(request, "job"))) {
+        const auto order = server::backup_order(alloc.job());
+        if (!order || order->action != model::kExportPath || alloc.terminal()) {
+            continue;
+        }
+        NL_TRY_VOID(check_mount_permission(context, ns, order->type, order->name, true));
+        NL_TRY_VOID(check_mount_permission(context, ns, order->from_type, order->from_name, false));
+        NodeSource source;
+        source.node = alloc.node_id();
+        source.request.method = protocol::CallMethod::FsCat;
+        source.request.alloc_id = alloc.id();
+        source.request.log_type = "tar";
+        Stream stream;
+        stream.headers = {{"Content-Type", "application/octet-stream"}};
+        stream.source = std::move(source);
+        stream.machine = byte_stream();
+        return stream;
+    }
+    return text_response(404, "that export is not running: start another");
+}
+
+Outcome change_backup_settings(
+    const Request& request, const PathValues& path, const Context& context
+) {
+    NL_TRY(const BackupVolume volume, requested_volume(request, path[0], context));
+    NL_TRY_VOID(check_mount_permission(context, volume.namespace_, volume.type, volume.name, false)
+    );
+    NL_TRY_VOID(check_has_verification(context, "file-by-file copies"));
+    NL_TRY(const Value body, body_object(request));
+    return change_backup_record(
+        context,
+        backup_repository_name(volume.namespace_, volume.type, volume.name),
+        [id = volume.series, accepts = bool_member(body, "FileByFile")](BackupRecord& record) {
+            record.series[id].file_by_file = accepts;
+        },
+        [](const Context& c) -> Outcome { return write_empty(c.state.index()); }
+    );
+}
+
 Outcome list_inconsistent_backups(const Request&, const PathValues&, const Context& context) {
     return json_response(wire::write_json(Value(inconsistent_backups(context))));
 }
 
+constexpr RouteOptions kPathBody{
+    .body =
+        "?{Path:string BackupID:string TargetTime:integer From:string FromType:string "
+        "Replace:boolean}"
+};
 constexpr Route kBackupRoutes[] = {
+    {{kGet, "/v1/operator/store/verification", Where::Leader, "operator:read", ""},
+     "Read how far the backups have been verified in turn.",
+     get_scrubs},
+    {{kPut, "/v1/operator/store/verification", Where::Leader, "operator:write", ""},
+     "Set the daily limit of that verification, or start a round.",
+     put_scrubs,
+     {.body = "{BytesPerDay:integer Now:boolean}"}},
+    {{kPut, "/v1/volume/backup/{name}/settings", Where::Leader, "ns:submit-job", "type node_id"},
+     "Accept file-by-file copies of a volume, or withdraw that.",
+     change_backup_settings,
+     {.body = "{FileByFile:boolean}"}},
+    {{kPut, "/v1/volume/backup/{name}/files", Where::Leader, "ns:submit-job", "type node_id"},
+     "Start a job that lists the files of a backup.",
+     list_backup_files,
+     kPathBody},
+    {{kPut, "/v1/volume/backup/{name}/export", Where::Leader, "ns:submit-job", "type node_id"},
+     "Start a job that offers a path of a backup for download.",
+     export_backup_path,
+     kPathBody},
+    {{kGet, "/v1/volume/backup/{name}/export", Where::Server, "ns:submit-job", "job"},
+     "Download the files of such a job, as a tar archive.",
+     download_export},
+    {{kPut, "/v1/volume/restore/{name}/path", Where::Leader, "ns:submit-job", "type node_id"},
+     "Start a job that restores a path of a backup into a volume.",
+     restore_volume_path,
+     kPathBody},
     {{kGet, "/v1/operator/store/inconsistent", Where::Leader, "operator:read", ""},
      "List the volumes whose newest backup is inconsistent and has no dump.",
      list_inconsistent_backups},

@@ -1,5 +1,6 @@
 #include "api/backups/cluster_backup.h"
 
+#include "api/backups/backup_conditions.h"
 #include "api/backups/backup_status.h"
 #include "api/backups/store_identity.h"
 #include "api/backups/uncovered_mounts.h"
@@ -92,11 +93,6 @@ std::string summary_of_backups(
 Result<Value::Map> cluster_backup_fields(const Context& context) {
     NL_TRY(const ClusterBackupRecord record, cluster_backup_record(context));
     std::vector<std::string> backups = backups_in_current_store(record, context);
-    std::vector<std::string> problems = record.problems;
-    if (problems.empty() && backups.empty() && !record.plan.schedule.empty() &&
-        !record.state_backup_error.empty()) {
-        problems.push_back(record.state_backup_error);
-    }
     const StoreProblem store = store_problem(context);
     if (store.is_absent) {
         backups.clear();
@@ -116,7 +112,7 @@ Result<Value::Map> cluster_backup_fields(const Context& context) {
         {"Backups", list(backups)},
         {"Summary", summary_of_backups(record, backups)},
         {"StoreProblem", store.text},
-        {"Problems", list(problems)}
+        {"Problems", list(cluster_backup_problems(record, context))}
     };
 }
 
@@ -149,6 +145,11 @@ Outcome get_cluster_backup(const Request&, const PathValues&, const Context& con
     NL_TRY(const ClusterBackupRecord record, cluster_backup_record(context));
     NL_TRY(Value::Map fields, cluster_backup_fields(context));
     fields["UncoveredMounts"] = uncovered_mounts(record.plan.exclude, context);
+    Value::List conditions;
+    for (const server::Condition& condition : backup_conditions(context)) {
+        conditions.push_back(wire::to_value(condition.subject));
+    }
+    fields["Conditions"] = std::move(conditions);
     return json_response(wire::write_json(fields));
 }
 
@@ -252,6 +253,16 @@ Result<ClusterBackupRecord> cluster_backup_record(const Context& context) {
     // A cluster that restored another cluster's snapshot must not add to its backups or prune them.
     return context.agent->authority->facts().descends_from(record.pin) ? record
                                                                        : ClusterBackupRecord{};
+}
+
+std::vector<std::string> cluster_backup_problems(
+    const ClusterBackupRecord& record, const Context& context
+) {
+    const bool lacks_any_backup = !record.plan.schedule.empty() &&
+                                  !record.state_backup_error.empty() &&
+                                  backups_in_current_store(record, context).empty();
+    return record.problems.empty() && lacks_any_backup ? std::vector{record.state_backup_error}
+                                                       : record.problems;
 }
 
 Outcome change_cluster_backup(

@@ -77,6 +77,10 @@ std::int64_t store_version(const state::Snapshot& state);
 /// Returns an empty record if there is none. Errors: InvalidArgument without `managed_tls`;
 /// Unavailable.
 Result<ClusterBackupRecord> cluster_backup_record(const Context& context);
+/// Returns what went wrong in the last backup, or else why the store has no backup at all.
+std::vector<std::string> cluster_backup_problems(
+    const ClusterBackupRecord& record, const Context& context
+);
 /// Applies `change` to the latest record, and responds with the status.
 Outcome change_cluster_backup(
     const Context& context, std::function<void(ClusterBackupRecord&)> change

@@ -2,23 +2,8 @@
 
 #include "api/backups/backup_status.h"
 #include "api/handling/access.h"
-#include "base/percent_encoding.h"
-#include "base/strings.h"
 
 namespace nl::api {
-namespace {
-
-/// Reverses backup_repository_name().
-std::vector<server::BackupVolume> volumes_of_repository(
-    const std::string& repository, const Context& context
-) {
-    const auto parts = strings::split(repository, "/");
-    if (parts.size() != 3) {
-        return {};
-    }
-    const std::string name = percent_decode_lenient(strings::replace_all(parts[2], "=", "%"));
-    return server::find_backup_volumes(context.state, std::string(parts[0]), name, parts[1], "");
-}
 
 bool lacks_consistency_and_dump(
     const server::BackupVolume& volume, const BackupSeries& series, const Context& context
@@ -31,14 +16,11 @@ bool lacks_consistency_and_dump(
     return !order || order->plan.before.empty();
 }
 
-}  // namespace
-
 Value::List inconsistent_backups(const Context& context) {
     Value::List out;
-    for (const std::string& repository : recorded_repositories(context)) {
-        BackupRecord record = backup_record(context, repository).value_or(BackupRecord{});
-        for (const server::BackupVolume& volume : volumes_of_repository(repository, context)) {
-            const BackupSeries& series = record.series[volume.series];
+    for (const auto& [repository, record, volumes] : repositories_in_use(context)) {
+        for (const server::BackupVolume& volume : volumes) {
+            const BackupSeries& series = record.series.at(volume.series);
             const bool is_visible =
                 may(context, volume.namespace_, policy::Capability::HostVolumeRead) ||
                 may(context, volume.namespace_, policy::Capability::SubmitJob);
@@ -56,7 +38,8 @@ Value::List inconsistent_backups(const Context& context) {
                 {"Namespace", volume.namespace_},
                 {"Name", volume.name},
                 {"Reason", series.warning},
-                {"LastConsistentTime", last_consistent}
+                {"LastConsistentTime", last_consistent},
+                {"FileByFile", series.file_by_file}
             });
         }
     }

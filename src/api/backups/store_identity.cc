@@ -146,13 +146,13 @@ StoreRecord with_observation(
     return record;
 }
 
+}  // namespace
+
 StoreProblem listing_problem(const Context& context) {
     const std::string json = read_internal_record(context, kListingRecordPath).value_or("{}");
     const auto recorded = wire::from_json<StoreProblem>(json).value_or(StoreProblem{});
     return recorded.store == store_version(context.state) ? recorded : StoreProblem{};
 }
-
-}  // namespace
 
 Result<StoreIdentity> store_identity(
     const Context& context, const std::string& repository, bool is_frequent

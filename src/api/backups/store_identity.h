@@ -40,6 +40,8 @@ struct StoreProblem {
 };
 
 StoreProblem store_problem(const Context& context);
+/// Returns only what the leader's last access to the store has shown.
+StoreProblem listing_problem(const Context& context);
 /// Returns the write that records how the leader's listing of the store has ended, or nullopt if
 /// that is known.
 std::optional<Outcome> record_listing_problem(const StoreProblem& problem, const Context& context);

@@ -13,6 +13,12 @@ namespace nl::api {
 
 /// Begins the last line of a restore that has skipped WAL archives.
 inline constexpr std::string_view kSkippedArchivesWarning = "Warning: the restore has skipped ";
+/// Begins the line with which an export task says that its files can be downloaded.
+inline constexpr std::string_view kExportReadyPrefix = "Read from backup ";
+/// In the directory of a task: the files that it has restored, and for an export an empty file that
+/// follows them in the download, to show that none was cut off.
+inline constexpr const char* kRestoredFilesPath = "local/restored";
+inline constexpr const char* kExportEndPath = "local/restored.end";
 
 /// Tells a directory store from an empty mount point or another store. A mark is the name of an
 /// empty file in the store's root.
@@ -81,13 +87,36 @@ struct PackFacts {
     NL_FIELDS(PackFacts, (1, digest), (2, may_have_loss))
 };
 
+/// What a scrub or a backup has found out about the files of its repository.
+struct RepositoryFindings {
+    /// The last file that this round of scrubs has read; empty between two rounds.
+    std::string cursor{};
+    /// The files whose contents do not match their names, relative to the repository.
+    std::vector<std::string> damaged_files{};
+    /// Why the newest backups may not be restorable; empty if nothing like that was found.
+    std::string damage{};
+    /// True if backups lack data, which those that were made before a repair may do.
+    bool has_broken_backups{};
+    std::int64_t bytes_read{};
+    NL_FIELDS(
+        RepositoryFindings,
+        (1, cursor),
+        (2, damaged_files),
+        (3, damage),
+        (4, has_broken_backups),
+        (5, bytes_read)
+    )
+};
+
 struct PermitFacts {
     StoreIdentity store{};
     RestoreFacts restore{};
     /// The IDs of the repository's WAL archives that this cluster's archivers wrote last.
     std::vector<std::string> own_archives{};
     PackFacts packs{};
-    NL_FIELDS(PermitFacts, (1, store), (2, restore), (3, own_archives), (4, packs))
+    /// The findings of earlier jobs.
+    RepositoryFindings findings{};
+    NL_FIELDS(PermitFacts, (1, store), (2, restore), (3, own_archives), (4, packs), (5, findings))
 };
 
 struct ReportFacts {
@@ -95,7 +124,10 @@ struct ReportFacts {
     /// True if an inconsistent backup has a current dump.sql, or was prepared by a command.
     bool has_dump{};
     PackFacts packs{};
-    NL_FIELDS(ReportFacts, (1, store), (2, has_dump), (3, packs))
+    RepositoryFindings findings{};
+    /// True if a restore has failed because the store has no backup that it could choose.
+    bool has_no_backup{};
+    NL_FIELDS(ReportFacts, (1, store), (2, has_dump), (3, packs), (4, findings), (5, has_no_backup))
 };
 
 /// Returns an object with the members of two objects.

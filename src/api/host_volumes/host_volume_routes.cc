@@ -1,5 +1,6 @@
 // The routes of dynamic host volumes and their claims.
 #include "api/backups/backup_schedules.h"
+#include "api/backups/volume_deletion.h"
 #include "api/handling/access.h"
 #include "api/handling/listing.h"
 #include "api/handling/params.h"
@@ -87,33 +88,9 @@ Outcome remove_when_free(
         }
         return text_response(500, fmt::format("volume {} in use by allocations: [{}]", id, list));
     }
-    commands::HostVolumeDelete command;
-    command.names = {{ns, id}};
-    const auto response = [deleted = *row](const Context& now, const Applied& applied) {
-        const NextVolumeStep respond = [index = applied.index](const Context&) -> Outcome {
-            return write_response("{}", index);
-        };
-        // A job that had claimed the volume may now use another volume with the same name.
-        const NextVolumeStep evaluate = [deleted, respond](const Context& c) {
-            return evaluate_volume_users(deleted.namespace_, deleted.name, c, respond);
-        };
-        return remove_backup_schedule(deleted, now, evaluate);
-    };
-    const auto node = Uuid::parse(row->node_id);
-    if (!node || context.state.node(*node) == nullptr) {
-        return propose(command, context, response);
-    }
-    return ask_node(
-        host_volume_delete_call(*row, *node),
-        [command, response, force](const Context& now, const NodeAnswered& reply) -> Outcome {
-            if (!reply.items && !force) {
-                return text_response(
-                    500, fmt::format("could not delete volume: {}", reply.items.error().message)
-                );
-            }
-            return propose(command, now, response);
-        }
-    );
+    return delete_host_volume(*row, force, context, [](const Context&, Index index) -> Outcome {
+        return write_response("{}", index);
+    });
 }
 
 Outcome remove_host_volume(const Request& request, const PathValues& path, const Context& context) {

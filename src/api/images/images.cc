@@ -224,7 +224,10 @@ Outcome put_manifest(const Request& request, const PathValues& path, const Conte
         return write_image(std::move(image), std::move(tag), kImageWriteTries, context);
     }
     AskImages call{
-        .op = ImageOp::Replicate, .namespace_ = image.namespace_, .layers = image.manifest.layers
+        .op = ImageOp::Replicate,
+        .namespace_ = image.namespace_,
+        .layers = image.manifest.layers,
+        .is_impatient = text_param(request, "retry") == "false"
     };
     return call_image_store(
         std::move(call),
@@ -296,7 +299,7 @@ constexpr Route kImageRoutes[] = {
     {{kGet, "/v1/image/manifest/{reference}", Where::Server, "ns:read-job|ns:submit-job", "name"},
      "Read an image manifest by digest or tag.",
      get_manifest},
-    {{kPut, "/v1/image/manifest/{reference}", Where::Leader, "ns:submit-job", "name"},
+    {{kPut, "/v1/image/manifest/{reference}", Where::Leader, "ns:submit-job", "name retry"},
      "Create an image from uploaded layers, once a majority of servers has them.",
      put_manifest},
     {{kGet, "/v1/image/layer/{digest}", Where::Server, "ns:read-job|ns:submit-job", ""},

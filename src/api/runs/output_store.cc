@@ -1,9 +1,12 @@
 #include "api/runs/output_store.h"
 
+#include "base/strings.h"
 #include "crypto/aws_signature.h"
 #include "crypto/hash.h"
 #include "model/runs/output.h"
 #include "policy/variable_items.h"
+
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -80,6 +83,10 @@ Result<OutputStoreConfig> output_store(const Context& context) {
             context.keyring.get(), row->key_id, kStoreNamespace, kStorePath, row->data.bytes
         )
     );
+    return output_store_of(items);
+}
+
+OutputStoreConfig output_store_of(const StringMap& items) {
     const auto item = [&](std::string_view name) {
         const auto at = items.find(name);
         return at == items.end() ? std::string() : at->second;
@@ -98,6 +105,16 @@ Result<OutputStoreConfig> output_store(const Context& context) {
         .addressing = item("addressing"),
         .tests_restores = !item("tests_restores").empty()
     };
+}
+
+std::string normalized_store_prefix(std::string_view prefix) {
+    auto parts = strings::split(prefix, "/");
+    std::erase(parts, "");
+    return fmt::format("{}", fmt::join(parts, "/"));
+}
+
+std::string restic_store_prefix(std::string_view prefix) {
+    return (prefix.starts_with('/') ? "/" : "") + normalized_store_prefix(prefix);
 }
 
 crypto::AwsBucket bucket_of(const OutputStoreConfig& store) {

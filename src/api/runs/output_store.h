@@ -7,6 +7,7 @@
 #include "crypto/aws_signature.h"
 #include "protocol/output_calls.h"
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -24,7 +25,8 @@ struct OutputStoreConfig {
     std::string endpoint;
     std::string bucket;
     std::string region;
-    /// An optional key prefix in the bucket, without a trailing slash.
+    /// An optional key prefix in the bucket. It is a normalized_store_prefix(), unless an earlier
+    /// release has written objects under another spelling.
     std::string prefix;
     std::string access_key_id;
     std::string secret_access_key;
@@ -38,12 +40,32 @@ struct OutputStoreConfig {
     bool tests_restores{};
 };
 
+/// The result of a test of a store's settings.
+struct StoreTest {
+    /// What does not work, as in "cannot write an object: …"; empty if the test has passed.
+    std::string problem{};
+    /// These are complete sentences about a store that works: what may soon keep it from working,
+    /// and what the operator may well have intended.
+    std::string warning{};
+    std::string note{};
+    /// The spelling of the prefix to use; empty if the store did not show which it is.
+    std::optional<std::string> prefix{};
+};
+
+/// Returns the prefix without leading, trailing and repeated slashes. Some stores drop those from
+/// the names of objects, but not from the prefix of a listing.
+std::string normalized_store_prefix(std::string_view prefix);
+/// Returns the prefix under which restic stores its files, which keeps one leading slash.
+std::string restic_store_prefix(std::string_view prefix);
+
 /// Returns the bucket of an S3 store, with its credentials.
 crypto::AwsBucket bucket_of(const OutputStoreConfig& store);
 
 /// Returns the store configuration. By default, nodes store outputs locally. Errors: Unavailable if
 /// this server cannot decrypt it.
 Result<OutputStoreConfig> output_store(const Context& context);
+/// Returns the configuration that the items of its variable describe.
+OutputStoreConfig output_store_of(const StringMap& items);
 
 /// Creates a temporary grant to read under `prefix`, which has the form "NAMESPACE/JOB/".
 protocol::OutputGrant grant_outputs(

@@ -329,11 +329,59 @@ std::string store_problem(const StringMap& items) {
     return crypto::endpoint_problem(items.at("endpoint"));
 }
 
-Outcome write_store(StringMap items, const Context& context) {
+/// `test` is empty if the settings were not tested.
+std::string store_test_json(const std::optional<StoreTest>& test) {
+    const StoreTest result = test.value_or(StoreTest{});
+    return wire::write_json(Value(ValueMap{
+        {"Tested", test.has_value()},
+        {"Problem", result.problem},
+        {"Warning", result.warning},
+        {"Note", result.note}
+    }));
+}
+
+using AfterStoreTest = std::function<Outcome(const Context&, const std::optional<StoreTest>&)>;
+
+Outcome test_bucket(
+    const OutputStoreConfig& store, bool is_new, const Context& context, AfterStoreTest then
+) {
+    if (store.kind != "s3" || !context.agent->test_store) {
+        return then(context, std::nullopt);
+    }
+    const auto tested = std::make_shared<StoreTest>();
+    const auto work = [tested, store, is_new, test = context.agent->test_store] {
+        *tested = test(store, is_new);
+    };
+    return ask_servers(
+        {RunAside{work}},
+        [tested, then = std::move(then)](const Context& c, const ServerAnswered& ran) -> Outcome {
+            NL_TRY_VOID(ran.result);
+            return then(c, *tested);
+        }
+    );
+}
+
+/// Returns a failed test if the name of a directory store is probably misspelled. Its contents do
+/// not matter, because applying the settings again accepts a replaced directory.
+std::optional<StoreTest> test_directory(const std::string& volume, const Context& context) {
+    bool has_nodes = false;
+    for (const model::Node& node : context.state.nodes()) {
+        if (node.host_volumes.contains(volume)) {
+            return std::nullopt;
+        }
+        has_nodes = true;
+    }
+    const StoreTest failed{
+        .problem = fmt::format("finds no node with the host volume \"{}\"", volume)
+    };
+    return has_nodes ? std::optional(failed) : std::nullopt;
+}
+
+Outcome write_store(StringMap items, std::string response, const Context& context) {
     const policy::RootKey* key = active_key(context);
     if (key == nullptr) {
-        return await_key(context, [items = std::move(items)](const Context& c) {
-            return write_store(items, c);
+        return await_key(context, [items = std::move(items), response](const Context& c) {
+            return write_store(items, response, c);
         });
     }
     const BytesView entropy(context.secret_entropy.data(), context.secret_entropy.size());
@@ -346,8 +394,8 @@ Outcome write_store(StringMap items, const Context& context) {
     command.variable.key_id = key->id;
     command.variable.data.bytes =
         policy::seal_items(*key, kStoreNamespace, kStorePath, std::move(items), entropy);
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_response("{}", applied.index);
+    return propose(command, context, [response](const Context&, const Applied& applied) -> Outcome {
+        return write_response(response, applied.index);
     });
 }
 
@@ -370,7 +418,33 @@ Outcome put_store(const Request& request, const PathValues&, const Context& cont
     if (old && (old->kind == protocol::kStoreOfNodes || old->tests_restores)) {
         items["tests_restores"] = "true";
     }
-    return write_store(std::move(items), context);
+    const OutputStoreConfig current = old.value_or(OutputStoreConfig{});
+    // Another spelling of the current prefix means the place where the objects are now.
+    const std::string normal = normalized_store_prefix(items["prefix"]);
+    const bool is_current =
+        current.kind == "s3" && normalized_store_prefix(current.prefix) == normal;
+    OutputStoreConfig wanted = output_store_of(items);
+    wanted.prefix = is_current ? current.prefix : wanted.prefix;
+    items["prefix"] = is_current ? current.prefix : normal;
+    const bool may_fail = current.kind == protocol::kStoreOfNodes || bool_member(body, "Force");
+    const auto save =
+        [items, may_fail](const Context& c, const std::optional<StoreTest>& test) -> Outcome {
+        if (test && !test->problem.empty() && !may_fail) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "the new settings do not work, so the current store stays in use: the leader {}. "
+                "To save them anyway, as for a store that is down, add -force",
+                test->problem
+            );
+        }
+        StringMap saved = items;
+        saved["prefix"] = test && test->prefix ? *test->prefix : saved["prefix"];
+        return write_store(std::move(saved), store_test_json(test), c);
+    };
+    if (wanted.kind == "volume" && wanted.volume != current.volume) {
+        return save(context, test_directory(wanted.volume, context));
+    }
+    return test_bucket(wanted, true, context, save);
 }
 
 Outcome get_store(const Request&, const PathValues&, const Context& context) {
@@ -389,20 +463,9 @@ Outcome get_store(const Request&, const PathValues&, const Context& context) {
 
 Outcome test_store(const Request&, const PathValues&, const Context& context) {
     NL_TRY(const OutputStoreConfig store, output_store(context));
-    if (store.kind != "s3" || !context.agent->test_store) {
-        return json_response(R"({"Tested":false,"Problem":""})");
-    }
-    const auto tested = std::make_shared<Result<void>>();
-    return ask_servers(
-        {RunAside{[tested, store, test = context.agent->test_store] { *tested = test(store); }}},
-        [tested](const Context&, const ServerAnswered& ran) -> Outcome {
-            NL_TRY_VOID(ran.result);
-            const std::string problem = *tested ? "" : tested->error().message;
-            return json_response(
-                wire::write_json(Value(ValueMap{{"Tested", true}, {"Problem", problem}}))
-            );
-        }
-    );
+    return test_bucket(store, false, context, [](const Context&, const auto& test) -> Outcome {
+        return json_response(store_test_json(test));
+    });
 }
 
 constexpr Route kOutputRoutes[] = {
@@ -425,10 +488,10 @@ constexpr Route kOutputRoutes[] = {
      "Read the output store configuration, without its secret.",
      get_store},
     {{kPut, "/v1/operator/store", Where::Leader, "operator:write", ""},
-     "Configure the output store.",
+     "Test and save the configuration of the output store.",
      put_store},
     {{kPut, "/v1/operator/store/test", Where::Leader, "operator:write", ""},
-     "Write, list, read and delete an object in an S3 store.",
+     "Test the S3 store that is in use.",
      test_store},
 };
 

@@ -1,9 +1,9 @@
 // The `volume backup` and `volume restore` commands.
 #include "cli/backup/backup.h"
 
-#include "api/backups/task_facts.h"
 #include "base/strings.h"
-#include "cli/runs/job_result.h"
+#include "cli/backup/backup_files.h"
+#include "cli/backup/backup_job.h"
 #include "cli/volume/volume_move.h"
 #include "cli/volume/volume_restore.h"
 #include "expr/cron.h"
@@ -204,6 +204,9 @@ bool show_backup_status(const Context& context, Doc status, const Pairs& head = 
     if (const std::string warning = status["Warning"].text(); !warning.empty()) {
         pairs.emplace_back("Warning", "the last backup is inconsistent: " + warning);
     }
+    if (status["FileByFile"].flag()) {
+        pairs.emplace_back("File by File", "accepted, so inconsistent backups send no alert");
+    }
     if (!head.empty()) {
         context.ui().line(key_values(head));
     }
@@ -213,30 +216,6 @@ bool show_backup_status(const Context& context, Doc status, const Pairs& head = 
         warn_of_unsaved_key(context, status);
     }
     return true;
-}
-
-/// Waits for the backup job that the servers created, and prints its task's output.
-Result<int> follow_backup_job(Context& context, Api& api, Doc started) {
-    const std::string job = started["JobID"].text();
-    if (context.on("detach")) {
-        context.line("Started job {}", job);
-        return 0;
-    }
-    if (context.env().err_is_terminal) {
-        context.error("Waiting for job {}, which continues if this command is interrupted", job);
-    }
-    // The command has more to print, which must not bury this warning.
-    Environment env = context.env();
-    env.out = [&context](std::string_view text) {
-        const std::size_t at = text.find(api::kSkippedArchivesWarning);
-        const bool is_held = at != std::string_view::npos && text.ends_with('\n');
-        context.env().out(is_held ? text.substr(0, at) : text);
-        if (is_held) {
-            context.warn_last(std::string(strings::trim(text.substr(at))));
-        }
-    };
-    NL_TRY(Context follower, context.routed("job status", context.general_words(), &env));
-    return wait_for_result(follower, api, job, started["EvalID"].text());
 }
 
 Value backup_flags(const Context& context) {
@@ -282,9 +261,66 @@ Result<int> run_restore_test(Context& context, Api& api, const std::string& name
     return 0;
 }
 
+/// Returns the fields of a request that select a backup.
+Result<Value::Map> backup_selection(const Context& context) {
+    Value::Map out;
+    context.set_given(out, {{"backup", "BackupID"}});
+    if (context.flags().given("time")) {
+        const auto time = parse_restore_time(context.text("time"));
+        if (!time || time->unix_ns <= 0) {
+            return failure(
+                "-time must have a date, a time and a zone, as in 2027-01-31T14:05:00Z, got \"{}\"",
+                context.text("time")
+            );
+        }
+        out["TargetTime"] = time->unix_ns;
+    }
+    return out;
+}
+
+Result<int> set_file_by_file(const Context& context, Api& api, const std::string& name) {
+    const bool accepts = context.on("file-by-file");
+    NL_TRY_VOID_OR(check_servers_know_files(api, name, backup_query(context)), "Error");
+    NL_TRY_VOID_OR(
+        api.put(
+            {"volume", "backup", name, "settings"},
+            backup_query(context),
+            Value::Map{{"FileByFile", accepts}}
+        ),
+        "Error changing the setting"
+    );
+    context.line(
+        "Inconsistent backups of \"{}\" are {}",
+        name,
+        accepts ? "accepted, and send no alert" : "reported again"
+    );
+    return 0;
+}
+
 Result<int> run_volume_backup(Context& context, Api& api) {
     const std::string name = context.argument(0);
     const Value given = backup_flags(context);
+    const FlagValues& flags = context.flags();
+    const bool has_other_action = context.on("test") || context.on("verify") ||
+                                  context.on("list") || !Doc(given).map().empty();
+    if ((context.on("files") && (has_other_action || flags.given("file-by-file"))) ||
+        (flags.given("file-by-file") && has_other_action)) {
+        return context.usage_error(
+            "-files and -file-by-file cannot be combined with another action, or with flags that "
+            "configure a backup"
+        );
+    }
+    if (context.on("files")) {
+        const auto selection = backup_selection(context);
+        return selection ? list_backup_files(context, api, backup_query(context), *selection)
+                         : context.usage_error(selection.error().message);
+    }
+    if (flags.given("path") || flags.given("backup") || flags.given("time")) {
+        return context.usage_error("-path, -backup and -time require -files");
+    }
+    if (flags.given("file-by-file")) {
+        return set_file_by_file(context, api, name);
+    }
     if (context.on("test")) {
         return run_restore_test(context, api, name, given);
     }
@@ -398,7 +434,8 @@ Result<Value> start_restore_job(
 ) {
     auto started = api.put({"volume", "restore", name}, backup_query(context), body);
     if (!started) {
-        return failure(
+        return fail(
+            started.error().code,
             "Error restoring: {}{}",
             started.error().message,
             started.error().code == ErrorCode::NotFound
@@ -409,11 +446,23 @@ Result<Value> start_restore_job(
     return started;
 }
 
+Result<Value> start_first_restore_job(
+    const Context& context, Api& api, const std::string& name, const Value& body
+) {
+    auto started = start_restore_job(context, api, name, body);
+    // After a temporary failure, the restore may have started nevertheless.
+    if (!started && context.on("create") && !is_temporary(started.error()) &&
+        api.remove({"volume", "host", name})) {
+        started.error().message += "\nThe new volume was deleted again.";
+    }
+    return started;
+}
+
 /// A helper task that cannot start fails its job. The servers then leave it out of the next one.
 Result<int> restore_in_place(
     Context& context, Api& api, const std::string& name, const Value& body
 ) {
-    NL_TRY(const Value first, start_restore_job(context, api, name, body));
+    NL_TRY(const Value first, start_first_restore_job(context, api, name, body));
     NL_TRY(const int code, follow_backup_job(context, api, first));
     if (code == 0) {
         return 0;
@@ -442,20 +491,19 @@ Result<int> run_volume_restore(Context& context, Api& api) {
             "-create supports only host volumes; create a CSI volume with `volume create` first"
         );
     }
-    Value::Map body{
-        {"Replace", context.on("replace")},
-        {"AsIs", context.on("as-is")},
-        {"Force", context.on("force")}
-    };
-    if (context.flags().given("time")) {
-        const auto time = parse_restore_time(context.text("time"));
-        if (!time || time->unix_ns <= 0) {
-            return context.usage_error(fmt::format(
-                "-time must have a date, a time and a zone, as in 2027-01-31T14:05:00Z, got \"{}\"",
-                context.text("time")
-            ));
-        }
-        body["TargetTime"] = time->unix_ns;
+    const auto selection = backup_selection(context);
+    if (!selection) {
+        return context.usage_error(selection.error().message);
+    }
+    Value::Map body = *selection;
+    body.insert(
+        {{"Replace", context.on("replace")},
+         {"AsIs", context.on("as-is")},
+         {"Force", context.on("force")}}
+    );
+    context.set_given(body, {{"from", "From"}, {"from-type", "FromType"}});
+    if (context.flags().given("path") || context.flags().given("output")) {
+        return restore_backup_path(context, api, backup_query(context), std::move(body));
     }
     const bool is_lost = context.flags().given("to") || context.on("cancel");
     if (context.on("create") && !is_lost) {
@@ -466,7 +514,6 @@ Result<int> run_volume_restore(Context& context, Api& api) {
             check_servers_know_databases(api, name, backup_query(context)), "Error restoring"
         );
     }
-    context.set_given(body, {{"from", "From"}, {"from-type", "FromType"}, {"backup", "BackupID"}});
     if (is_lost) {
         return restore_lost_volume(context, api, std::move(body));
     }
@@ -474,6 +521,12 @@ Result<int> run_volume_restore(Context& context, Api& api) {
     if (code == 0) {
         print_schedule_after_restore(context, api, name);
     } else if (context.on("create")) {
+        // The servers delete the new volume if there was no backup to choose.
+        NL_TRY(const Value volume, api.find({"volume", "backup", name}, backup_query(context)));
+        if (volume.is_null()) {
+            context.error("The new volume was deleted again.");
+            return code;
+        }
         context.error(
             "No job uses the new volume until a restore succeeds. Try again without -create, or "
             "delete it: {} volume delete -type host {}",
@@ -597,9 +650,20 @@ void add_backup_commands(Registry& registry) {
         )
         .example("volume backup db")
         .example("volume backup -schedule \"0 3 * * *\" -keep 14 db")
+        .example("volume backup -files -path photos uploads")
         .example("volume backup -verify db")
         .example("volume backup -test -schedule \"0 5 * * 0\" db")
         .bool_flag("list", "List the volume's backups, even if the volume was deleted.")
+        .bool_flag("files", "List the files of the newest backup, even if the volume was deleted.")
+        .text_flag("path", "With -files, list only this file or directory.")
+        .text_flag("backup", "With -files, the ID of another backup.")
+        .text_flag("time", "With -files, list the last backup before this time.")
+        .bool_flag(
+            "file-by-file",
+            "Accept inconsistent backups of a volume of logs or uploads, so that they send no "
+            "alert; "
+            "-file-by-file=false withdraws that. It makes no backup."
+        )
         .bool_flag("verify", "Read all of the volume's backups in full and check their integrity.")
         .bool_flag(
             "test",
@@ -637,7 +701,9 @@ void add_backup_commands(Registry& registry) {
     registry.add("volume restore", "Restore a backup into a volume", run_volume_restore)
         .argument("name")
         .help(
-            "Restores the latest backup into a volume that no job is using. A PostgreSQL whose WAL "
+            "Restores the latest backup into a volume that no job is using, or with -path a part "
+            "of it "
+            "while jobs run. A PostgreSQL whose WAL "
             "is archived recovers to its latest transaction, or to -time. To restore another "
             "cluster's backups, configure the same storage and import that cluster's key with "
             "`operator store key -import`."
@@ -645,6 +711,11 @@ void add_backup_commands(Registry& registry) {
         .example("volume restore -replace db")
         .example("volume restore -create -from db -backup 4f1c09aa db-copy")
         .example("volume restore -replace -time 2027-01-31T14:05:00Z shop-postgres_data")
+        .example("volume restore -path photos/cat.jpg uploads")
+        .text_flag("path", "Restore only this file or directory, given from the volume's root.")
+        .text_flag(
+            "output", "With -path, write to this directory on this machine instead of the volume."
+        )
         .text_flag("time", "Restore the data as it was at this time, such as 2027-01-31T14:05:00Z.")
         .bool_flag(
             "as-is",
@@ -669,9 +740,12 @@ void add_backup_commands(Registry& registry) {
         .bool_flag("cancel", "Cancel a restore that was started with -to.")
         .bool_flag("create", "Create the volume first, as a dynamic host volume.")
         .bool_flag(
-            "replace", "Delete the volume's existing contents once the backup has been read."
+            "replace",
+            "Delete the volume's existing contents once the backup has been read. With -path, "
+            "overwrite files that differ."
         )
         .flags(backup_volume_flags());
+    add_store_verify_command(registry);
 }
 
 }  // namespace nl::cli

@@ -34,4 +34,7 @@ void show_volume_backups(const Context& context, Api& api, const char* type, Doc
 /// backups.
 bool show_static_volume_backups(const Context& context, Api& api, const std::string& name);
 
+/// add_backup_commands() calls this.
+void add_store_verify_command(Registry& registry);
+
 }  // namespace nl::cli

@@ -56,12 +56,31 @@ Result<int> show_cluster_backups(Context& context, Api& api) {
         context.line("\nThe store has no cluster backup, so the recovery key restores nothing yet."
         );
     }
-    if (const std::string problem = status["StoreProblem"].text(); !problem.empty()) {
-        context.line("\nWarning: {}", problem);
+    const std::string store_problem = status["StoreProblem"].text();
+    if (!store_problem.empty()) {
+        context.line("\nWarning: {}", store_problem);
     }
     print_uncovered_mounts(context, status);
     warn_of_unsaved_recovery_key(context, status);
-    return print_backup_problems(context, status);
+    const int code = print_backup_problems(context, status);
+    // Servers of earlier releases send no conditions.
+    if (status["Conditions"].is_null()) {
+        return store_problem.empty() ? code : 1;
+    }
+    for (const Doc subject : status["Conditions"].list()) {
+        const Doc verdict = subject["Verdict"];
+        if (subject["Kind"].text() == "volume") {
+            context.error(
+                "The volume \"{}\" needs attention: {}.",
+                subject["Name"].text(),
+                verdict["Reason"].text()
+            );
+        } else if (subject["ID"].text() == "store") {
+            context.error("The store needs attention.");
+        }
+        context.error("{}", verdict["Help"].text());
+    }
+    return status["Conditions"].list().empty() ? 0 : 1;
 }
 
 Result<int> schedule_cluster_backups(Context& context, Api& api) {
@@ -98,11 +117,17 @@ Result<int> back_up_cluster_now(Context& context, Api& api) {
     context.line("Started a backup, which continues if this command is interrupted");
     const std::int64_t request = Doc(status)["Requested"].integer();
     Wait wait(context.env(), &api, {.subject = "the backup", .interval = kClusterBackupPoll});
+    std::string reason;
     while (Doc(status)["Completed"].integer() < request && wait.next_round()) {
         if (Doc(status)["Requested"].integer() < request) {
             return failure("Error backing up: the cluster's state was replaced meanwhile");
         }
         NL_TRY_OR(status, api.get({"cluster", "backup"}), "Error waiting for the backup");
+        if (const std::string problem = Doc(status)["StoreProblem"].text();
+            Doc(status)["Completed"].integer() < request && !problem.empty() &&
+            std::exchange(reason, problem) != problem) {
+            context.error("Still waiting for the backup, because {}", problem);
+        }
     }
     if (const std::string summary = Doc(status)["Summary"].text(); !summary.empty()) {
         context.line("Wrote the backup {}", summary);
@@ -191,7 +216,8 @@ void add_cluster_backup_commands(Registry& registry) {
         .bool_flag("key", "Print the recovery key, the one secret that a restore needs.")
         .bool_flag(
             "status",
-            "Show the schedule and the backups. Exits with 1 if the last one had a problem."
+            "Show the schedule and the backups. Exits with 1 while `top` lists a problem of "
+            "backups."
         )
         .text_flag(
             "schedule", "Back up on this cron schedule instead of now; off removes the schedule."

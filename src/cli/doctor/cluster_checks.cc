@@ -7,9 +7,11 @@
 #include "cli/doctor/kept_files.h"
 #include "cli/doctor/port_probe.h"
 #include "cli/output/problem_view.h"
+#include "cli/requests/wait.h"
 #include "drivers/diagnosis/machine_checks.h"
 #include "io/files.h"
 #include "io/program_lookup.h"
+#include "wire/value_json.h"
 
 #include <algorithm>
 #include <ctime>
@@ -20,6 +22,8 @@ namespace {
 
 constexpr std::size_t kDoctorNodesMax = 32;
 constexpr std::size_t kDoctorProbesMax = 128;
+/// An agent that has just started needs a moment.
+constexpr Duration kNodeConnectsWithin = seconds(3);
 constexpr Duration kClockOffsetMax = seconds(10);
 
 enum class PeerPort : unsigned char { ServerRpc, ServerHttp, NodeTasks };
@@ -38,6 +42,7 @@ public:
         add_configured_servers();
         if (check_agent()) {
             check_servers();
+            check_node_session();
             check_nodes();
             check_certificates();
             check_store();
@@ -194,12 +199,15 @@ private:
             return;
         }
         report_.checked.emplace_back("the S3 store");
+        if (const std::string warning = Doc(*tested)["Warning"].text(); !warning.empty()) {
+            report_.problems.push_back({"store-clock", warning});
+        }
         if (const std::string problem = Doc(*tested)["Problem"].text(); !problem.empty()) {
             add_error(
                 "store",
                 fmt::format(
-                    "The S3 store does not work: the leader {}. Correct its settings with "
-                    "`nomad-lite operator store apply`.",
+                    "The S3 store does not work: the leader {}. Remove that cause, or correct the "
+                    "settings with `nomad-lite operator store apply`.",
                     problem
                 )
             );
@@ -237,12 +245,15 @@ private:
                 {"inconsistent-backup",
                  fmt::format(
                      "The newest backup of the volume \"{}\"{} is inconsistent and has no dump: "
-                     "{}. {}",
+                     "{}. {}{}",
                      volume["Name"].text(),
                      ns == "default" ? "" : fmt::format(" in namespace \"{}\"", ns),
                      volume["Reason"].text(),
                      age.empty() ? "The volume has no consistent backup."
-                                 : fmt::format("Its last consistent backup was made {}.", age)
+                                 : fmt::format("Its last consistent backup was made {}.", age),
+                     volume["FileByFile"].flag()
+                         ? " Such backups are accepted, so no alert is sent."
+                         : ""
                  )}
             );
         }
@@ -272,6 +283,27 @@ private:
             if (!host.empty() && !agent::is_loopback_ip(host) && port > 0) {
                 peers_.emplace(agent::join_host(host, port), PeerPort::NodeTasks);
             }
+        }
+    }
+
+    /// The servers may answer requests, and still refuse this node, which then is in none of their
+    /// lists.
+    void check_node_session() {
+        const auto connected =
+            retry_for(context_.env(), kNodeConnectsWithin, [&]() -> Result<void> {
+                NL_TRY(Api* const api, context_.api());
+                NL_TRY(const HttpReply reply, api->exchange("GET", {"agent", "health"}, {}, ""));
+                const Value health = wire::parse_json(reply.body).value_or(Value());
+                const Doc client = Doc(health)["client"];
+                return client.is_null() || client["ok"].flag()
+                           ? Result<void>()
+                           : failure("{}", client["message"].text());
+            });
+        if (!connected) {
+            add_error(
+                "not-connected",
+                fmt::format("This node gets no work: {}.", connected.error().message)
+            );
         }
     }
 

@@ -201,6 +201,8 @@ Result<Value> restore_through_api(
         return failure("the state could not be loaded");
     }
     // The store's location or credentials may have changed since the backup.
+    // The backup was just read from there, so no other failed test may keep the old one in use.
+    (*store.as_map())["Force"] = true;
     NL_TRY_VOID(retry_for(env, kFailoverTimeout, [&] {
         return api->put({"operator", "store"}, {}, store);
     }));

@@ -144,7 +144,7 @@ Result<bool> download_backup(
     NL_TRY(const std::string config, install::first_config_text(machine, wanted, found.others));
     const std::string store_config = store_volume_config(found, manifest, source.directory);
 
-    NL_TRY_VOID(check_original_is_gone(context, *source.volume_store, strings::trim(key)));
+    NL_TRY_VOID(check_original_is_gone(context, *source.wal_store, strings::trim(key)));
     context.line("Downloading the backup {}", id);
     NL_TRY_VOID(machine.create_directory(install::kInstalledData, 0711));
     NL_TRY(

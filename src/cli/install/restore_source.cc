@@ -1,6 +1,5 @@
 #include "cli/install/restore_source.h"
 
-#include "agent/backups/store_check.h"
 #include "agent/images/layer_store.h"
 #include "cli/operator/operator_store.h"
 #include "install/agent_files.h"
@@ -8,8 +7,60 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
 
 namespace nl::cli {
+namespace {
+
+/// Returns the ID of the newest cluster backup under the prefix, or "".
+Result<std::string> newest_backup_under(
+    const api::OutputStoreConfig& config, const io::S3OnWait& on_wait
+) {
+    // A mistake in the endpoint must show at once, so only a store that responds is waited for.
+    NL_TRY(auto store, agent::open_s3_store(config, {}, io::kS3RetryBriefly));
+    auto objects = store->list(agent::kClusterBackupDirectory);
+    if (!objects && objects.error().http_status != 0) {
+        NL_TRY(store, agent::open_s3_store(config, {}, io::kS3RetryFor, on_wait));
+        objects = store->list(agent::kClusterBackupDirectory);
+    }
+    NL_TRY_VOID(objects);
+    std::string newest;
+    for (const io::S3Object& object : *objects) {
+        const std::filesystem::path path(object.name);
+        if (object.name.starts_with(agent::kClusterBackupDirectory) &&
+            path.filename() == "manifest") {
+            newest = std::max(newest, path.parent_path().filename().string());
+        }
+    }
+    return newest;
+}
+
+/// Earlier releases used the prefix as it was typed, so backups may be under several spellings.
+Result<std::string> prefix_with_backups(
+    api::OutputStoreConfig config, const io::S3OnWait& on_wait
+) {
+    const std::string normal = api::normalized_store_prefix(config.prefix);
+    const std::set<std::string> others{config.prefix, normal.empty() ? "" : "/" + normal};
+    config.prefix = normal;
+    const auto usual = newest_backup_under(config, on_wait);
+    if (!usual && usual.error().code != ErrorCode::PermissionDenied) {
+        return std::unexpected(usual.error());
+    }
+    std::pair best(usual.value_or(""), normal);
+    for (const std::string& spelling : others) {
+        config.prefix = spelling;
+        // A store may reject a spelling, and a key may be limited to one.
+        const std::string id =
+            spelling == normal ? "" : newest_backup_under(config, on_wait).value_or("");
+        best = id > best.first ? std::pair(id, spelling) : best;
+    }
+    if (!usual && best.first.empty()) {
+        return std::unexpected(usual.error());
+    }
+    return best.second;
+}
+
+}  // namespace
 
 Result<RestoreSource> open_restore_source(const Context& context) {
     const std::string given = context.text("restore");
@@ -18,6 +69,7 @@ Result<RestoreSource> open_restore_source(const Context& context) {
         const std::string directory = std::filesystem::canonical(given, ignored);
         return RestoreSource{
             directory,
+            drivers::open_output_directory(directory, {}),
             drivers::open_output_directory(directory, {}),
             drivers::open_output_directory(directory, {})
         };
@@ -52,19 +104,16 @@ Result<RestoreSource> open_restore_source(const Context& context) {
     config.secret_access_key = field("SecretAccessKey");
     config.session_token = field("SessionToken");
     config.addressing = field("Addressing");
-    // The first request is retried only briefly, so that a mistake in the file shows at once.
-    NL_TRY(auto store, agent::open_s3_store(config, {}));
-    NL_TRY(const auto present, store->list(agent::kClusterBackupDirectory));
-    const auto is_backup = [](const io::S3Object& object) {
-        return object.name.starts_with(agent::kClusterBackupDirectory);
+    const io::S3OnWait on_wait = [&context](const Error& reason) {
+        context.error("{}", io::describe_store_wait(reason));
     };
-    if (std::ranges::none_of(present, is_backup)) {
-        config.prefix = agent::normalized_store_prefix(config.prefix);
-    }
-    NL_TRY(store, agent::open_s3_store(config, {}, agent::kBackupTransferRetry));
-    config.prefix = agent::normalized_store_prefix(path("Prefix"));
-    NL_TRY(auto volume_store, agent::open_s3_store(config, {}, agent::kBackupTransferRetry));
-    return RestoreSource{"", std::move(store), std::move(volume_store)};
+    NL_TRY(config.prefix, prefix_with_backups(config, on_wait));
+    NL_TRY(auto store, agent::open_s3_store(config, {}, io::kS3RetryFor, on_wait));
+    config.prefix = api::restic_store_prefix(config.prefix);
+    NL_TRY(auto volume_store, agent::open_s3_store(config, {}, io::kS3RetryFor, on_wait));
+    config.prefix = api::normalized_store_prefix(config.prefix);
+    NL_TRY(auto wal_store, agent::open_s3_store(config, {}, io::kS3RetryFor, on_wait));
+    return RestoreSource{"", std::move(store), std::move(volume_store), std::move(wal_store)};
 }
 
 Result<void> download_object(

@@ -11,9 +11,10 @@ struct RestoreSource {
     /// The absolute path of a store that is a directory; empty for S3.
     std::string directory;
     std::unique_ptr<drivers::OutputStore> store;
-    /// The backups of volumes and their WAL are always below the normalized prefix, unlike the
-    /// cluster backups of some earlier releases.
+    /// The same store for the backups of volumes, and for the WAL. With a prefix that an earlier
+    /// release did not normalize, each is under another spelling.
     std::unique_ptr<drivers::OutputStore> volume_store;
+    std::unique_ptr<drivers::OutputStore> wal_store;
 };
 
 Result<RestoreSource> open_restore_source(const Context& context);

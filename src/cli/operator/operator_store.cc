@@ -38,25 +38,45 @@ Result<int> run_store_apply(Context& context) {
         api->find_if_allowed({"operator", "store"}),
         "Error updating the storage configuration"
     );
-    NL_TRY_VOID_OR(
-        api->put({"operator", "store"}, {}, store), "Error updating the storage configuration"
+    Value::Map body = Doc(store).map();
+    body["Force"] = context.on("force");
+    NL_TRY_OR(
+        Value test,
+        api->put({"operator", "store"}, {}, std::move(body)),
+        "Error updating the storage configuration"
     );
     context.line("Updated the storage for backups, images and outputs");
-    if (Doc(store)["Kind"].text() != "nodes") {
+    const std::string kind = Doc(store)["Kind"].text();
+    if (kind != "nodes") {
         offer_cluster_backups(context, *api, Doc(before)["Kind"].text() == "nodes");
     }
-    if (Doc(store)["Kind"].text() != "s3") {
-        return 0;
+    // Servers of earlier releases test only the settings that they have saved.
+    const bool is_saved_untested = kind == "s3" && Doc(test)["Tested"].is_null();
+    if (is_saved_untested) {
+        auto tested = api->put({"operator", "store", "test"});
+        if (!tested) {
+            context.ui().warn("The store could not be tested: " + tested.error().message);
+            return 0;
+        }
+        test = std::move(*tested);
     }
-    const auto tested = api->put({"operator", "store", "test"});
-    if (!tested) {
-        context.ui().warn("The store could not be tested: " + tested.error().message);
-        return 0;
+    if (const std::string problem = Doc(test)["Problem"].text(); !problem.empty()) {
+        const std::string message =
+            "The store does not work, so backups will fail: the leader " + problem;
+        // A first directory is often applied before the agents are restarted to declare it.
+        if (kind == "s3" && !context.on("force")) {
+            return failure("{}", message);
+        }
+        context.ui().warn(message);
+    } else if (Doc(test)["Tested"].flag()) {
+        context.line("The leader wrote, listed, read and deleted a test object");
     }
-    if (const std::string problem = Doc(*tested)["Problem"].text(); !problem.empty()) {
-        return failure("The store does not work, so backups will fail: the leader {}", problem);
+    if (const std::string note = Doc(test)["Note"].text(); !note.empty()) {
+        context.line("{}", note);
     }
-    context.line("The leader wrote, listed, read and deleted a test object");
+    if (const std::string warning = Doc(test)["Warning"].text(); !warning.empty()) {
+        context.ui().warn(warning);
+    }
     return 0;
 }
 
@@ -145,12 +165,16 @@ void add_operator_store_commands(Registry& registry) {
             "one block. `nodes {}`, the default, leaves outputs on the nodes that ran the steps. "
             "`volume { name = \"shared\" }` uses a host volume that every node mounts. `s3` takes "
             "bucket, region, access_key_id and secret_access_key, plus endpoint for providers "
-            "other than Amazon. An S3 store is then tested, and the exit code is 1 if it does not "
-            "work. Data in the previous storage is not migrated, and the cluster no "
+            "other than Amazon. The settings are tested first. If they do not work, the exit code "
+            "is 1, and they are saved only if the cluster has no store yet. Data in the previous "
+            "storage is not migrated, and the cluster no "
             "longer reads it. The first store of an installed cluster also schedules cluster "
             "backups. Applying the file again accepts an empty or different directory as the store."
         )
-        .example("operator store apply store.hcl");
+        .example("operator store apply store.hcl")
+        .bool_flag(
+            "force", "Save the settings even if their test fails, as for a store that is down."
+        );
 
     registry
         .add(

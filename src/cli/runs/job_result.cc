@@ -187,7 +187,11 @@ std::map<std::string, Doc> last_of_each_name(const Value::List& allocations) {
 }  // namespace
 
 Result<int> wait_for_result(
-    Context& context, Api& api, const std::string& job_id, const std::string& evaluation_id
+    Context& context,
+    Api& api,
+    const std::string& job_id,
+    const std::string& evaluation_id,
+    const std::function<void(Doc allocations)>& on_round
 ) {
     Run run(context, api, job_id);
     Value allocations;
@@ -197,11 +201,16 @@ Result<int> wait_for_result(
         NL_TRY_OR(const Value job, api.get({"job", job_id}), "Error waiting for job");
         const bool ended = Doc(job)["Status"].text() == "dead";
         const ApiPath path{"job", job_id, "allocations"};
-        NL_TRY_OR(allocations, ended ? api.get(path) : wait.watch(path), "Error reading allocations");
+        NL_TRY_OR(
+            allocations, ended ? api.get(path) : wait.watch(path), "Error reading allocations"
+        );
         if (ended) {
             break;
         }
         run.watch(Doc(allocations).list());
+        if (on_round) {
+            on_round(allocations);
+        }
         if (Doc(allocations).list().empty()) {
             run.tell_waiting(evaluation_id);
         }
@@ -211,8 +220,10 @@ Result<int> wait_for_result(
     for (const auto& [name, alloc] : last) {
         // Sidecars, and the tasks beside a leader, are stopped when the work is done.
         const bool has_succeeded =
-            alloc["ClientStatus"].text() == "complete" && alloc["ClientDescription"].text() != model::kOutOfTime &&
-            (alloc["DesiredStatus"].text() == "run" || alloc["DesiredDescription"].text() == model::kStoppedByGangLeader);
+            alloc["ClientStatus"].text() == "complete" &&
+            alloc["ClientDescription"].text() != model::kOutOfTime &&
+            (alloc["DesiredStatus"].text() == "run" ||
+             alloc["DesiredDescription"].text() == model::kStoppedByGangLeader);
         for (const auto& [task, state] : alloc["TaskStates"].map()) {
             run.print(alloc, task, state);
             if (has_succeeded) {

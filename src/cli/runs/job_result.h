@@ -4,6 +4,7 @@
 
 #include "cli/context.h"
 
+#include <functional>
 #include <string>
 
 namespace nl::cli {
@@ -12,8 +13,13 @@ namespace nl::cli {
 /// output to standard output, standard error to standard error), allocations in order of their
 /// names. What it waits for and each try again is told on standard error while it happens. Returns
 /// the largest exit code of its tasks; 1 if one failed without one, or if the job is gone.
+/// `on_round` gets the job's allocations every few seconds while it runs.
 Result<int> wait_for_result(
-    Context& context, Api& api, const std::string& job_id, const std::string& evaluation_id
+    Context& context,
+    Api& api,
+    const std::string& job_id,
+    const std::string& evaluation_id,
+    const std::function<void(Doc allocations)>& on_round = {}
 );
 
 }  // namespace nl::cli

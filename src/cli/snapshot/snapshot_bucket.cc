@@ -32,7 +32,9 @@ io::S3Objects objects_of(const Context& context, const SnapshotBucket& place) {
                 kUrlLifetime
             );
         },
-        {.encryption = place.encryption}
+        {.encryption = place.encryption,
+         .on_wait = [&context](const Error& reason
+                    ) { context.error("{}", io::describe_store_wait(reason)); }}
     );
 }
 

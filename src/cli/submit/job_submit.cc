@@ -159,7 +159,9 @@ std::string uploaded_file_times(
 Result<void> upload_submitted_files(
     const Context& context, Api& api, const SubmittedFiles& files, Submission& submission
 ) {
-    const agent::ImageClient client = image_client(api);
+    const agent::ImageClient client = agent::explaining_store_waits(
+        image_client(api), [&context](const std::string& line) { context.error("{}", line); }
+    );
     const Value::Map labels{
         {drivers::kFileTimesLabel, uploaded_file_times(files.directory, *files.upload)}
     };

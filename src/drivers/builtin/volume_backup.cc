@@ -62,7 +62,8 @@ public:
     void fingerprint(Ticket ticket) override {
         const StringMap features{
             {std::string(model::kDatabaseBackupsAttribute), "true"},
-            {std::string(model::kStreamedBackupsAttribute), "true"}
+            {std::string(model::kStreamedBackupsAttribute), "true"},
+            {std::string(model::kFileRestoresAttribute), "true"}
         };
         report_fingerprint(
             ticket, io::find_program("restic").empty() ? undetected(kNoRestic) : healthy(features)

@@ -59,6 +59,13 @@ Value describe_image(const Value& image, WallTime tagged_by_user) {
             volumes.emplace_back(entry.first);
         }
     }
+    // The official image of PostgreSQL sets this, and so do the images that build on it.
+    constexpr std::string_view kMajorVariable = "PG_MAJOR=";
+    std::string major;
+    for (const std::string& variable : text_list_at(image, {"Config", "Env"})) {
+        major =
+            variable.starts_with(kMajorVariable) ? variable.substr(kMajorVariable.size()) : major;
+    }
     const WallTime tagged =
         std::max(parse_rfc3339(text_at(image, {"Created"})).value_or(WallTime{}), tagged_by_user);
     return Value::Map{
@@ -66,6 +73,7 @@ Value describe_image(const Value& image, WallTime tagged_by_user) {
         {"Layers", list_at(image, {"RootFS", "Layers"})},
         {"Digests", list_at(image, {"RepoDigests"})},
         {"Volumes", std::move(volumes)},
+        {"PostgresMajor", std::move(major)},
         {"Tagged", tagged.unix_ns}
     };
 }

@@ -1,8 +1,8 @@
 #include "drivers/files/alloc_archive.h"
 
+#include "base/value.h"
 #include "drivers/files/confined_open.h"
 #include "drivers/files/task_paths.h"
-#include "base/value.h"
 #include "env/task_files.h"
 #include "io/files.h"
 #include "io/unique_fd.h"
@@ -51,15 +51,19 @@ FileAttributes attributes_of(archive_entry* entry) {
     archive_entry_xattr_reset(entry);
     while (archive_entry_xattr_next(entry, &key, &value, &size) == ARCHIVE_OK) {
         // Like the setuid bit below, the other namespaces can grant privileges.
-        if (const std::string_view name(key); name.starts_with("user.") || name.starts_with("system.posix_acl_")) {
+        if (const std::string_view name(key);
+            name.starts_with("user.") || name.starts_with("system.posix_acl_")) {
             out.extended[key] = std::string(static_cast<const char*>(value), size);
         }
     }
     if (archive_entry_filetype(entry) == AE_IFREG) {
         // Another node must not be able to plant a program that runs as root on this one. An owner
         // of -1, or an agent that cannot change owners, would leave the file to the agent's user.
-        const auto is_privileged = [](unsigned id) { return id == 0 || id == ~0U || geteuid() != 0; };
-        out.mode &= ~((is_privileged(out.uid) ? 04000U : 0U) | (is_privileged(out.gid) ? 02000U : 0U));
+        const auto is_privileged = [](unsigned id) {
+            return id == 0 || id == ~0U || geteuid() != 0;
+        };
+        out.mode &=
+            ~((is_privileged(out.uid) ? 04000U : 0U) | (is_privileged(out.gid) ? 02000U : 0U));
     }
     return out;
 }
@@ -78,8 +82,8 @@ Result<void> set_attributes(int fd, const FileAttributes& wanted, const std::str
     return {};
 }
 
-/// Returns the name without a trailing slash. On an ephemeral disk, it returns "" for any place other
-/// than alloc/data and a task's local directory.
+/// Returns the name without a trailing slash. On an ephemeral disk, it returns "" for any place
+/// other than alloc/data and a task's local directory.
 Result<std::string> name_on_disk(const char* utf8, const char* native, bool is_disk) {
     std::string name = utf8 != nullptr ? utf8 : native != nullptr ? native : "";
     if (name.ends_with('/')) {
@@ -87,7 +91,9 @@ Result<std::string> name_on_disk(const char* utf8, const char* native, bool is_d
     }
     const std::string enclosed = "/" + name + "/";
     if (enclosed.contains("//") || enclosed.contains("/./") || enclosed.contains("/../")) {
-        return fail(ErrorCode::InvalidArgument, "the archive contains the invalid path \"{}\"", name);
+        return fail(
+            ErrorCode::InvalidArgument, "the archive contains the invalid path \"{}\"", name
+        );
     }
     if (!is_disk) {
         return name;
@@ -100,11 +106,14 @@ Result<std::string> name_on_disk(const char* utf8, const char* native, bool is_d
 /// Unpacks below one directory. No path is ever resolved through a symbolic link.
 class DiskUnpacker {
 public:
-    DiskUnpacker(std::string root, std::uint64_t max_bytes, bool is_disk)
+    DiskUnpacker(
+        std::string root, std::uint64_t max_bytes, bool is_disk, UnpackOptions options = {}
+    )
         : root_path_(std::move(root)),
           root_(open(root_path_.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)),
           max_bytes_(max_bytes),
-          is_disk_(is_disk) {}
+          is_disk_(is_disk),
+          options_(std::move(options)) {}
 
     Result<void> unpack(int file) {
         archive_read_support_format_tar(archive_.get());
@@ -123,7 +132,9 @@ public:
             NL_TRY_VOID(add(entry));
         }
         return fail(
-            ErrorCode::TooLarge, "the ephemeral disk exceeds the limit of {} files", kArchiveFilesMax
+            ErrorCode::TooLarge,
+            "the ephemeral disk exceeds the limit of {} files",
+            kArchiveFilesMax
         );
     }
 
@@ -150,10 +161,15 @@ private:
         return open_directory(name.contains('/') ? name.substr(0, name.rfind('/')) : ".");
     }
 
+    Result<std::string> unpacked_name(const char* utf8, const char* native) const {
+        NL_TRY(const std::string name, name_on_disk(utf8, native, is_disk_));
+        return options_.rename ? options_.rename(name) : name;
+    }
+
     Result<void> add(archive_entry* entry) {
         NL_TRY(
             const std::string name,
-            name_on_disk(archive_entry_pathname_utf8(entry), archive_entry_pathname(entry), is_disk_)
+            unpacked_name(archive_entry_pathname_utf8(entry), archive_entry_pathname(entry))
         );
         const auto type = archive_entry_filetype(entry);
         // A task may have replaced its local directory with a link, which is not carried over.
@@ -168,7 +184,10 @@ private:
             archive_entry_hardlink(entry) != nullptr) {
             return add_hard_link(entry, parent.get(), leaf, name);
         }
-        const FileAttributes attributes = attributes_of(entry);
+        FileAttributes attributes = attributes_of(entry);
+        if (options_.is_for_caller) {
+            attributes = {attributes.mode & 0777U, geteuid(), getegid(), attributes.times, {}};
+        }
         if (type == AE_IFREG) {
             const io::UniqueFd file(openat(
                 parent.get(),
@@ -212,11 +231,13 @@ private:
     ) const {
         NL_TRY(
             const std::string target,
-            name_on_disk(archive_entry_hardlink_utf8(entry), archive_entry_hardlink(entry), is_disk_)
+            unpacked_name(archive_entry_hardlink_utf8(entry), archive_entry_hardlink(entry))
         );
         if (target.empty()) {
             return fail(
-                ErrorCode::InvalidArgument, "the hard link \"{}\" does not point to a file in the archive", name
+                ErrorCode::InvalidArgument,
+                "the hard link \"{}\" does not point to a file in the archive",
+                name
             );
         }
         const std::size_t slash = target.rfind('/');
@@ -243,7 +264,9 @@ private:
             bytes_ += size;
             if (max_bytes_ > 0 && bytes_ > max_bytes_) {
                 return fail(
-                    ErrorCode::TooLarge, "the ephemeral disk exceeds the limit of {} bytes", max_bytes_
+                    ErrorCode::TooLarge,
+                    "the ephemeral disk exceeds the limit of {} bytes",
+                    max_bytes_
                 );
             }
             for (std::string_view left(static_cast<const char*>(data), size); !left.empty();) {
@@ -280,6 +303,7 @@ private:
     io::UniqueFd root_;
     std::uint64_t max_bytes_;
     bool is_disk_;
+    UnpackOptions options_;
     std::uint64_t bytes_ = 0;
     std::vector<std::pair<std::string, FileAttributes>> directories_;
     std::unique_ptr<archive, int (*)(archive*)> archive_{archive_read_new(), archive_read_free};
@@ -341,8 +365,8 @@ Result<bool> set_aside(
 
 }  // namespace
 
-Result<void> unpack_tar(int input, const std::string& directory) {
-    return DiskUnpacker(directory, 0, false).unpack(input);
+Result<void> unpack_tar(int input, const std::string& directory, const UnpackOptions& options) {
+    return DiskUnpacker(directory, 0, false, options).unpack(input);
 }
 
 Result<std::string> move_alloc_data(

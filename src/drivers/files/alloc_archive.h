@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -24,11 +25,10 @@ Result<std::string> move_alloc_data(
 );
 
 /// Unpacks alloc/data and <task>/local below the allocation's directory, and nothing
-/// else, and syncs them. Owners, modes, times, holes, hard links, ACLs and user attributes are kept,
-/// except for the setuid and setgid bits of root's files.
-/// `max_bytes`: what they may come to; 0 is without limit.
-/// Other tasks' directories and the result are as for move_alloc_data.
-/// Errors: TooLarge, InvalidArgument (a hostile archive), others from the file system.
+/// else, and syncs them. Owners, modes, times, holes, hard links, ACLs and user attributes are
+/// kept, except for the setuid and setgid bits of root's files. `max_bytes`: what they may come to;
+/// 0 is without limit. Other tasks' directories and the result are as for move_alloc_data. Errors:
+/// TooLarge, InvalidArgument (a hostile archive), others from the file system.
 Result<std::string> unpack_alloc_archive(
     const std::string& file,
     const std::string& alloc_dir,
@@ -36,7 +36,14 @@ Result<std::string> unpack_alloc_archive(
     std::uint64_t max_bytes
 );
 
-/// Unpacks all of a tar archive into an empty directory, in the same way but without limits.
-Result<void> unpack_tar(int input, const std::string& directory);
+struct UnpackOptions {
+    /// Returns the name under which an entry is unpacked, or "" to skip it.
+    std::function<std::string(const std::string& name)> rename{};
+    /// Gives the files to this process's user, without setuid and setgid bits, ACLs or attributes.
+    bool is_for_caller{};
+};
+
+/// Unpacks a tar archive into an empty directory, in the same way but without limits.
+Result<void> unpack_tar(int input, const std::string& directory, const UnpackOptions& options = {});
 
 }  // namespace nl::drivers

@@ -379,7 +379,12 @@ Result<std::unique_ptr<OutputStore>> open_output_store(
         return std::move(permit.url);
     };
     return std::make_unique<BucketOutputs>(
-        io::S3Objects(sign, {.retry_for = options.retry_for, .given_up = options.given_up}),
+        io::S3Objects(
+            sign,
+            {.retry_for = options.retry_for,
+             .given_up = options.given_up,
+             .on_wait = options.on_wait}
+        ),
         store.prefix
     );
 }

@@ -74,7 +74,8 @@ struct OutputStoreOptions {
     std::function<std::string(const std::string& volume)> volume_path;
     std::function<bool()> given_up{};
     /// As in io::S3Options.
-    Duration retry_for{};
+    Duration retry_for = io::kS3RetryFor;
+    io::S3OnWait on_wait{};
     /// The remaining fields configure node-local storage (node_outputs.h).
     std::function<Result<void>(const protocol::OutputAccess& access, const std::string& file)> read{
     };

@@ -141,6 +141,9 @@ OutputStoreOptions Outputs::store_options() const {
         .ask = options_.ask,
         .volume_path = options_.volume_path,
         .given_up = [this] { return stopping_.load(); },
+        // An upload is repeated for an hour, with an event that says why, and a listing's command
+        // waits.
+        .retry_for = io::kS3RetryBriefly,
         .read = options_.read,
         .local_directory = options_.local_directory,
         .node = options_.node,
@@ -372,6 +375,7 @@ Result<void> Outputs::fetch(
     requester.alloc = work.alloc;
     OutputStoreOptions options = store_options();
     options.given_up = [&stop] { return stop().has_value(); };
+    options.retry_for = io::kS3RetryFor;
     NL_TRY(const auto store, open_output_store(options, requester));
     const std::string job = fmt::format("{}/{}/", option_of(work, "namespace"), source.job);
     const std::string attempts = option_of(work, "reused");

@@ -3,6 +3,7 @@
 #include "base/letters.h"
 #include "io/clock.h"
 #include "io/curl_handle.h"
+#include "io/entropy.h"
 #include "io/s3/s3_response.h"
 #include "io/unique_fd.h"
 
@@ -27,6 +28,10 @@ constexpr long kS3ConnectMs = 10'000;
 /// Abort a transfer that stays below this rate for this long.
 constexpr long kS3SlowBytes = 64;
 constexpr long kS3SlowSeconds = 30;
+/// A store may take minutes to join the parts of an upload, and sends only white space meanwhile.
+constexpr long kS3CompletionSeconds = 600;
+/// An upload starts over if the store has expired it, or if the response to its completion is lost.
+constexpr int kS3UploadStartsMax = 3;
 constexpr std::size_t kS3ResponseBytesMax = 16U << 20;
 constexpr Duration kS3FirstPause = milliseconds(200);
 constexpr Duration kS3PauseMax = seconds(10);
@@ -38,7 +43,27 @@ Result<void> ended(const Result<T>& answer) {
     return answer ? Result<void>() : std::unexpected(answer.error());
 }
 
+/// Returns between one and one and a half times `pause`, so that clients do not retry in step.
+Duration with_jitter(Duration pause) {
+    const auto range = static_cast<std::uint64_t>(pause.ns / 2);
+    return pause + Duration{static_cast<std::int64_t>(random_seed() % range)};
+}
+
 }  // namespace
+
+std::string describe_store_wait(const Error& reason) {
+    return fmt::format(
+        "{} for up to {}: {}", kStoreWaitPrefix, to_string(kS3RetryFor), reason.message
+    );
+}
+
+std::string describe_clock_offset(Duration offset) {
+    return fmt::format(
+        "this machine's clock is {} {} the store's",
+        to_string(seconds(std::abs(offset.ns) / seconds(1).ns)),
+        offset.ns > 0 ? "behind" : "ahead of"
+    );
+}
 
 Result<std::vector<S3Object>> s3_list(
     const std::string& prefix, const std::function<Result<Bytes>(const S3Request&)>& ask
@@ -109,6 +134,7 @@ struct S3Objects::Transfer {
     std::string tag;
     /// The bucket's region, as reported by the store.
     std::string region;
+    std::optional<Duration> clock_offset;
 
     /// Returns the Content-MD5 of the upload, or "" if it cannot be computed.
     std::string content_md5() const {
@@ -158,7 +184,7 @@ struct S3Objects::Transfer {
             return 0;
         }
         if (t.fd < 0) {
-            std::memcpy(to, t.body.data() + t.sent, most);
+            std::memcpy(to, t.body.data() + t.from + t.sent, most);
             t.sent += static_cast<std::int64_t>(most);
             return most;
         }
@@ -198,6 +224,12 @@ struct S3Objects::Transfer {
                 std::erase_if(*to, [](char c) { return c == ' ' || c == '\r' || c == '\n'; });
             }
         }
+        if (constexpr BytesView kDate = "date:"; lower_case(line).starts_with(kDate)) {
+            const std::string date(line.substr(kDate.size()));
+            if (const time_t time = curl_getdate(date.c_str(), nullptr); time > 0) {
+                t.clock_offset = WallTime{seconds(time).ns} - wall_now();
+            }
+        }
         return line.size();
     }
 };
@@ -230,8 +262,13 @@ Result<S3Objects::Response> S3Objects::send_once(const S3Request& request, Trans
     t.region.clear();
     curl.set(CURLOPT_URL, url.c_str());
     curl.set(CURLOPT_CONNECTTIMEOUT_MS, kS3ConnectMs);
-    curl.set(CURLOPT_LOW_SPEED_LIMIT, kS3SlowBytes);
-    curl.set(CURLOPT_LOW_SPEED_TIME, kS3SlowSeconds);
+    if (request.method == "POST" && request.query.contains("uploadId")) {
+        curl.set(CURLOPT_TIMEOUT, kS3CompletionSeconds);
+        curl.set(CURLOPT_TCP_KEEPALIVE, 1L);
+    } else {
+        curl.set(CURLOPT_LOW_SPEED_LIMIT, kS3SlowBytes);
+        curl.set(CURLOPT_LOW_SPEED_TIME, kS3SlowSeconds);
+    }
     if (request.method == "PUT") {
         curl.set(CURLOPT_UPLOAD, 1L);
         curl.set(CURLOPT_INFILESIZE_LARGE, static_cast<curl_off_t>(t.size));
@@ -251,6 +288,7 @@ Result<S3Objects::Response> S3Objects::send_once(const S3Request& request, Trans
     curl.set(CURLOPT_HEADERDATA, &t);
     curl.cancel_when([this] { return options_.given_up && options_.given_up(); });
     const CURLcode code = curl.perform();
+    clock_offset_ = t.clock_offset ? t.clock_offset : clock_offset_;
     if (t.read_error != 0) {
         return fail(
             ErrorCode::InvalidArgument,
@@ -268,7 +306,9 @@ Result<S3Objects::Response> S3Objects::send_once(const S3Request& request, Trans
     const std::string host = url.substr(0, url.find('/', url.find("://") + 3));
     if (code != CURLE_OK) {
         return fail(
-            ErrorCode::Unavailable,
+            // Waiting does not make a certificate trusted.
+            code == CURLE_PEER_FAILED_VERIFICATION ? ErrorCode::FailedPrecondition
+                                                   : ErrorCode::Unavailable,
             "the request to S3 store {} failed: {}",
             host,
             curl_easy_strerror(code)
@@ -279,18 +319,26 @@ Result<S3Objects::Response> S3Objects::send_once(const S3Request& request, Trans
     if (reported.answered == request::ResponseClass::Done) {
         return Response{std::move(t.collected), std::move(t.tag)};
     }
-    return fail(
-        request::is_retryable_response(reported.answered) ? ErrorCode::Unavailable
-        : status == 404                                   ? ErrorCode::NotFound
-        : status == 401 || status == 403                  ? ErrorCode::PermissionDenied
-                                                          : ErrorCode::FailedPrecondition,
-        "S3 store {} returned status {}{}{}{}",
+    const bool is_denied = status == 401 || status == 403;
+    // A store reports a wrong clock as an expired request, or as a denial without a reason.
+    const bool names_clock =
+        is_denied && t.clock_offset && std::abs(t.clock_offset->ns) > kS3ClockOffsetMax.ns;
+    auto failed = fail(
+        // A completion can report its error with status 200.
+        status == 404 || reported.code == "NoSuchUpload"    ? ErrorCode::NotFound
+        : request::is_retryable_response(reported.answered) ? ErrorCode::Unavailable
+        : is_denied                                         ? ErrorCode::PermissionDenied
+                                                            : ErrorCode::FailedPrecondition,
+        "S3 store {} returned status {}{}{}{}{}",
         host,
         status,
         reported.code.empty() ? "" : " " + reported.code,
         reported.message.empty() ? "" : ": " + reported.message,
-        reported.region.empty() ? "" : "; the bucket is in the region \"" + reported.region + "\""
+        reported.region.empty() ? "" : "; the bucket is in the region \"" + reported.region + "\"",
+        names_clock ? "; " + describe_clock_offset(*t.clock_offset) : ""
     );
+    failed.error().http_status = static_cast<unsigned short>(status);
+    return failed;
 }
 
 Result<S3Objects::Response> S3Objects::send(const S3Request& request, Transfer& t) {
@@ -300,18 +348,21 @@ Result<S3Objects::Response> S3Objects::send(const S3Request& request, Transfer& 
         complete.headers["content-md5"] = std::move(md5);
     }
     Duration pause = kS3FirstPause;
-    Instant deadline = now() + options_.retry_for;
+    std::optional<Instant> deadline;
     for (int attempt = 1;; ++attempt) {
         const std::int64_t taken = t.taken;
         auto response = send_once(complete, t);
-        if (t.taken > taken) {
+        if (!deadline || t.taken > taken) {
             deadline = now() + options_.retry_for;
         }
         if (response || response.error().code != ErrorCode::Unavailable ||
-            (attempt >= options_.tries && now() >= deadline)) {
+            (attempt >= options_.tries && now() >= *deadline)) {
             return response;
         }
-        for (const Instant end = now() + pause; now() < end;) {
+        if (attempt == options_.tries && options_.on_wait) {
+            options_.on_wait(response.error());
+        }
+        for (const Instant end = now() + with_jitter(pause); now() < end;) {
             if (options_.given_up && options_.given_up()) {
                 return fail(ErrorCode::Cancelled, "the transfer was cancelled");
             }
@@ -332,12 +383,12 @@ Result<void> S3Objects::put_file(
     if (in.get() < 0 || fstat(in.get(), &what) != 0) {
         return fail(ErrorCode::InvalidArgument, "{}: {}", file, std::strerror(errno));
     }
-    if (what.st_size > options_.part_bytes) {
-        return put_parts(object, in.get(), what.st_size, std::move(upload), on_part);
-    }
     Transfer t;
     t.fd = in.get();
     t.size = what.st_size;
+    if (t.size > options_.part_bytes) {
+        return put_parts(object, t, std::move(upload), on_part);
+    }
     S3Request request{.method = "PUT", .object = object};
     if (!options_.encryption.empty()) {
         request.headers["x-amz-server-side-encryption"] = options_.encryption;
@@ -345,60 +396,66 @@ Result<void> S3Objects::put_file(
     return ended(send(request, t));
 }
 
+Result<void> S3Objects::put_in_parts(const std::string& object, BytesView content) {
+    Transfer t;
+    t.body = content;
+    t.size = std::ssize(content);
+    return put_parts(object, t, {}, {});
+}
+
 Result<void> S3Objects::put_parts(
     const std::string& object,
-    int fd,
-    std::int64_t size,
+    const Transfer& whole,
+    S3Upload upload,
+    const std::function<void(const S3Upload&)>& on_part
+) {
+    for (int starts = 1;; ++starts) {
+        if (upload.id.empty()) {
+            S3Request request{.method = "POST", .object = object, .query = {{"uploads", ""}}};
+            if (!options_.encryption.empty()) {
+                request.headers["x-amz-server-side-encryption"] = options_.encryption;
+            }
+            Transfer t;
+            NL_TRY(const Response response, send(request, t));
+            const auto ids = s3_elements(response.body, "UploadId");
+            if (ids.empty()) {
+                return fail(
+                    ErrorCode::Unavailable,
+                    "the S3 store did not return an ID for the multipart upload"
+                );
+            }
+            upload = {.id = ids.front(), .tags = {}};
+        }
+        // An object of this name proves no completion, because it may be an older one.
+        Result<void> done = finish_upload(object, whole, std::exchange(upload, {}), on_part);
+        if (done || done.error().code != ErrorCode::NotFound || starts == kS3UploadStartsMax) {
+            return done;
+        }
+    }
+}
+
+Result<void> S3Objects::finish_upload(
+    const std::string& object,
+    const Transfer& whole,
     S3Upload upload,
     const std::function<void(const S3Upload&)>& on_part
 ) {
     constexpr std::int64_t kPartsMax = 10'000;
+    const std::int64_t size = whole.size;
     const std::int64_t part = std::max(options_.part_bytes, (size + kPartsMax - 1) / kPartsMax);
-    const auto begin = [&]() -> Result<void> {
-        S3Request request{.method = "POST", .object = object, .query = {{"uploads", ""}}};
-        if (!options_.encryption.empty()) {
-            request.headers["x-amz-server-side-encryption"] = options_.encryption;
-        }
-        Transfer t;
-        NL_TRY(const Response response, send(request, t));
-        const auto ids = s3_elements(response.body, "UploadId");
-        if (ids.empty()) {
-            return fail(
-                ErrorCode::Unavailable, "the S3 store did not return an ID for the multipart upload"
-            );
-        }
-        upload = {.id = ids.front(), .tags = {}};
-        return {};
-    };
-    bool is_fresh = upload.id.empty();
-    if (is_fresh) {
-        NL_TRY_VOID(begin());
-    }
     std::string list;
     for (std::int64_t i = 0; i * part < size; ++i) {
         if (i >= static_cast<std::int64_t>(upload.tags.size())) {
-            Transfer t;
-            t.fd = fd;
+            Transfer t = whole;
             t.from = i * part;
             t.size = std::min(part, size - t.from);
-            const auto sent = send(
-                {.method = "PUT",
-                 .object = object,
-                 .query = {{"partNumber", fmt::format("{}", i + 1)}, {"uploadId", upload.id}}},
-                t
-            );
-            if (!sent && sent.error().code == ErrorCode::NotFound && !is_fresh) {
-                // The store has expired the old upload, so start again.
-                is_fresh = true;
-                NL_TRY_VOID(begin());
-                list.clear();
-                i = -1;
-                continue;
-            }
-            if (!sent) {
-                return std::unexpected(sent.error());
-            }
-            upload.tags.push_back(sent->tag);
+            const S3Request request{
+                .method = "PUT",
+                .object = object,
+                .query = {{"partNumber", fmt::format("{}", i + 1)}, {"uploadId", upload.id}}
+            };
+            NL_TRY(const Response sent, send(request, t));
+            upload.tags.push_back(sent.tag);
             if (on_part) {
                 on_part(upload);
             }
@@ -457,6 +514,18 @@ Result<std::vector<S3Object>> S3Objects::list(const std::string& prefix) {
         NL_TRY(Response response, send(request, t));
         return std::move(response.body);
     });
+}
+
+Result<std::string> S3Objects::first_name(const std::string& prefix) {
+    Transfer t;
+    const S3Request request{
+        .method = "GET",
+        .object = "",
+        .query = {{"list-type", "2"}, {"max-keys", "1"}, {"prefix", prefix}}
+    };
+    NL_TRY(const Response response, send(request, t));
+    const auto names = s3_elements(response.body, "Key");
+    return names.empty() ? "" : names.front();
 }
 
 Result<void> S3Objects::remove(const std::string& object) {

@@ -32,8 +32,31 @@ TEST(S3Objects, AnUploadHasAChecksum) {
 TEST(S3Objects, RetriesContinueUntilTheDeadline) {
     const ScriptedResponse busy{"503 Slow Down", "", "<Error><Code>SlowDown</Code></Error>"};
     const ScriptedServer server({busy, busy, busy, {"200 OK"}});
-    EXPECT_FALSE(client_of(server, {.tries = 1}).put("object", "abc"));
-    EXPECT_TRUE(client_of(server, {.tries = 1, .retry_for = minutes(1)}).put("object", "abc"));
+    EXPECT_FALSE(client_of(server, {.tries = 1, .retry_for = kS3RetryBriefly}).put("object", "a"));
+    std::vector<int> waits;
+    const auto note = [&](const Error& reason) { waits.push_back(reason.http_status); };
+    EXPECT_TRUE(client_of(server, {.tries = 1, .on_wait = note}).put("object", "abc"));
+    EXPECT_EQ(waits, std::vector{503});
+}
+
+TEST(S3Objects, ADenialIsNotRetriedAndNamesAWrongClock) {
+    const ScriptedServer server({{"403 Forbidden", "Date: Sat, 01 Jan 2000 00:00:00 GMT\r\n"}});
+    const auto put = client_of(server).put("object", "abc");
+    ASSERT_FALSE(put);
+    EXPECT_EQ(put.error().code, ErrorCode::PermissionDenied);
+    EXPECT_TRUE(put.error().message.ends_with("ahead of the store's")) << put.error().message;
+    EXPECT_EQ(server.requests().size(), 1U);
+}
+
+TEST(S3Objects, AnUploadStartsOverIfItIsGoneAtItsCompletion) {
+    const ScriptedResponse started{"200 OK", "", "<UploadId>1</UploadId>"};
+    const ScriptedResponse part{"200 OK", "ETag: \"1\"\r\n"};
+    for (const char* status : {"404 Not Found", "200 OK"}) {
+        const ScriptedResponse gone{status, "", "<Error><Code>NoSuchUpload</Code></Error>"};
+        const ScriptedServer server({started, part, gone, started, part, {"200 OK"}});
+        EXPECT_TRUE(client_of(server).put_in_parts("object", "abc"));
+        EXPECT_EQ(server.requests().size(), 6U);
+    }
 }
 
 TEST(S3Objects, ABrokenDownloadResumes) {

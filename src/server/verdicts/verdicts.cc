@@ -124,6 +124,7 @@ std::optional<model::Verdict> backup_job_verdict(
     constexpr verdicts::StatusRule kRepeatable{verdicts::Cause::RunFailed, verdicts::Word::Failed, "{what}", "{hint} Then try again: nomad-lite volume backup{namespace} {argument}"};
     constexpr verdicts::StatusRule kArchiver{verdicts::Cause::RunFailed, verdicts::Word::Failed, "{what}", "{hint} While the database runs, a new archiver starts within a minute."};
     constexpr verdicts::StatusRule kRestore{verdicts::Cause::RunFailed, verdicts::Word::Failed, "{what}", "{hint} Then repeat the restore, or dismiss this: nomad-lite job stop -purge{namespace} {job}"};
+    constexpr verdicts::StatusRule kScrub{verdicts::Cause::RunFailed, verdicts::Word::Failed, "{what}", "{hint} The verification is repeated within an hour."};
     // clang-format on
     const bool has_failed = seen.states.run == verdicts::Run::Failed;
     const auto order = !job.periodic && (has_failed || seen.states.room == verdicts::Room::Lacking)
@@ -139,7 +140,14 @@ std::optional<model::Verdict> backup_job_verdict(
     if (is_backup_made_up(state, job, *order, now)) {
         return verdict_of(kMadeUp, seen.run, subject);
     }
-    if (order->action == model::kArchiveWal || order->action == model::kRestoreBackup) {
+    if (order->action == model::kScrubBackups) {
+        return verdict_of(kScrub, seen.run, subject);
+    }
+    const bool is_of_path = order->action == model::kListFiles ||
+                            order->action == model::kRestorePath ||
+                            order->action == model::kExportPath;
+    if (order->action == model::kArchiveWal || order->action == model::kRestoreBackup ||
+        is_of_path) {
         return verdict_of(
             order->action == model::kArchiveWal ? kArchiver : kRestore, seen.run, subject
         );

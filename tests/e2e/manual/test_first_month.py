@@ -372,8 +372,10 @@ def test_scheduled_backups_to_s3_and_a_node_that_missed_everything(tmp_path):
         store = "s3 {\n" + "".join(f'  {key} = "{value}"\n' for key, value in fields.items()) + "}\n"
         write(tmp_path, {"s3.hcl": store, "recovery.key": old.cli(*PRINT_KEY).stdout, "other.key": "recovery-00"})
         assert "cannot write an object" in old.refused("operator", "store", "apply", "-", given=store.replace(SECRET, "wrong"))
+        old.cli("operator", "store", "apply", "-force", "-", given=store.replace(SECRET, "wrong"))
         assert "Error (store)" in old.cli("doctor", check=False).stdout
-        assert 'set prefix = "team"' in old.refused("operator", "store", "apply", "-", given=store.replace('"team/"', '"/team"'))
+        old.cli("operator", "store", "apply", "-", given=store.replace('"team/"', '"/team"'))
+        assert old.get("/v1/operator/store")["Prefix"] == "team"
         assert "wrote, listed, read and deleted" in old.cli("operator", "store", "apply", "s3.hcl").stdout
         until("the node to be locked out", lambda: "retired or unknown CA" in node.log())
         assert 'volume "cache": node "node" is down' in old.refused(*BACK_UP)

@@ -129,7 +129,15 @@ sql -c "update orders set name = 'order of nobody'"
 RESTORED = """answers
 echo "the database has: $(sql -c 'table orders')"
 """
-SECOND_CLUSTER = """stored 'the copy' "$(folder db-copy)"
+LOST_PHOTO = """printf 'name = "uploads"\\ntype = "host"\\nplugin_id = "mkdir"\\n' | nomad-lite volume create -
+mkdir "$(folder uploads)/photos"
+echo 'order of monday' > "$(folder uploads)/photos/cat.jpg"
+nomad-lite volume backup uploads
+rm "$(folder uploads)/photos/cat.jpg"
+"""
+SECOND_CLUSTER = """stored 'the volume of uploads' "$(folder uploads)"
+stored 'the local copy' old/photos
+stored 'the copy' "$(folder db-copy)"
 nomad-lite job stop -detach db
 other nomad-lite install > other-install.log
 start_other node status -self
@@ -150,11 +158,12 @@ def test_backups(monkeypatch):
         INSTALLED.replace(MACHINE, MACHINE + OTHER_MACHINE + SHARED),
         *page("backups.md", meanwhile=[("nomad-lite cluster backup -key", DATABASE)]),
         MISHAP,
-        *page("restore.md", filled_in=[("-replace db", "-replace -time $before_the_mishap db")], meanwhile=[("nomad-lite job stop db", RESTORED)]),
+        *page("restore.md", filled_in=[("-replace db", "-replace -time $before_the_mishap db")],
+              meanwhile=[("nomad-lite job stop db", RESTORED), ("nomad-lite volume restore -create", LOST_PHOTO)]),
         *page("restore-rules.md", meanwhile=[("nomad-lite operator store key > backup.key", SECOND_CLUSTER)]),
         AT_LAST,
     ])
     assert_said(
         said, "Scheduled backups of .*; the next is at", r"\nLast Backup += 20.*\nLast Verified += 20",
-        *(f"\n{place} has: order of monday\n" for place in ("the database", "the copy", "the other cluster", "restic alone")),
+        *(f"\n{place} has: order of monday\n" for place in ("the database", "the copy", "the volume of uploads", "the local copy", "the other cluster", "restic alone")),
     )

@@ -321,6 +321,8 @@ def test_with_acls_on_nodes_without_a_server(tmp_path):
         assert 'host_volume "db" { policy = "read" }' in shell(server, "nomad-lite volume backup -node client1 db", token=stranger, fails=True)
         assert "alloc-exec" in shell(server, "nomad-lite volume backup -node client1 -before true db", token=reader, fails=True)
         assert 'host_volume "db" { policy = "write" }' in shell(server, "nomad-lite volume restore -node client1 db", token=reader, fails=True)
+        for command in ("backup -files", "restore -path file", f"restore -path file -output {tmp_path}"):
+            assert 'host_volume "db" { policy = "write" }' in shell(server, f"nomad-lite volume {command} -node client1 db", token=reader, fails=True)
         assert "Permission denied" in shell(server, "nomad-lite operator store key", token=reader, fails=True)
 
         # Both begin before there is a repository, and each gets its own files back.
@@ -329,3 +331,5 @@ def test_with_acls_on_nodes_without_a_server(tmp_path):
         (tmp_path / "one" / "file").unlink()
         shell(server, "nomad-lite volume restore -node client1 db", token=root)
         assert (tmp_path / "one" / "file").read_text() == "one"
+        shell(server, f"nomad-lite volume restore -node client2 -path file -output {tmp_path} db", token=token("writer", jobs, "write"))
+        assert (tmp_path / "file").read_text() == "two"

@@ -242,8 +242,9 @@ def test_a_status_offers_nothing_while_the_store_is_absent(installation):
     disk = it.store.rename(it.folder / "disk")
     it.store.mkdir()
     for words in (("volume", "status", name), ("cluster", "backup", "-status")):
-        said = until("the status", lambda words=words: "the store is absent" in (text := it.machine.cli(*words).stdout) and text)
+        said = until("the status", lambda words=words: "the store is absent" in (text := it.machine.cli(*words, check=False).stdout) and text)
         assert "Backup ID" not in said and not re.search(r"\dT\d{6}Z", said), said
+    assert "Mount the store" in it.machine.refused("cluster", "backup", "-status")
 
     it.store.rmdir()
     disk.rename(it.store)
