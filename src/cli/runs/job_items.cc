@@ -182,7 +182,7 @@ Value outcome_object(
 }
 
 void print_outcome_table(const Context& context, const std::vector<InputOutcome>& all) {
-    constexpr std::int64_t kTenth = milliseconds(100).ns;
+    constexpr std::int64_t kShownPrecision = milliseconds(10).ns;
     std::vector<Row> rows{
         {"Input", "State", "Exit Code", "Attempts", "Time", "Peak Memory", "Node", "Last Error"}
     };
@@ -196,7 +196,7 @@ void print_outcome_table(const Context& context, const std::vector<InputOutcome>
              item.outcome,
              optional_number(item.exit_code),
              std::to_string(one.attempts()),
-             took ? to_string(Duration{took->ns / kTenth * kTenth}) : "",
+             took ? to_string(Duration{took->ns / kShownPrecision * kShownPrecision}) : "",
              memory ? binary_size(static_cast<std::uint64_t>(*memory)) : "",
              item.node_name,
              one_line(one.error, kOutcomeTextWidth)}

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/failure.h"
+#include "base/letters.h"
 #include "model/runs/item_row.h"
 
 #include <algorithm>
@@ -74,7 +75,13 @@ Result<std::vector<std::string>> with_columns(
 ) {
     std::vector<std::size_t> positions;
     for (const std::string& name : wanted) {
-        const auto found = std::ranges::find(have, name);
+        auto found = std::ranges::find(have, name);
+        if (found == have.end()) {
+            found = std::ranges::find_if(have, [&](const std::string& other) {
+                return lower_case(other) == lower_case(name) &&
+                       std::ranges::count(wanted, other) == 0;
+            });
+        }
         if (found == have.end()) {
             return failure(
                 "the table has no column \"{}\" any more: restore its name, or submit a new job",

@@ -56,7 +56,7 @@ TEST(InputChanges, EveryInputIsAccountedFor) {
 
 TEST(InputChanges, ColumnsAreFoundByTheirNames) {
     EXPECT_EQ(
-        with_columns({"1,note,\"x,y\""}, {"n", "other", "s"}, {"s", "n"}), InputList{"\"x,y\",1"}
+        with_columns({"1,note,\"x,y\""}, {"N", "other", "s"}, {"s", "n"}), InputList{"\"x,y\",1"}
     );
     EXPECT_FALSE(with_columns({"1"}, {"n"}, {"s", "n"}).has_value());
 }

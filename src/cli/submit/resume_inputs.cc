@@ -1,5 +1,6 @@
 #include "cli/submit/resume_inputs.h"
 
+#include "base/letters.h"
 #include "base/shell_quote.h"
 #include "cli/deploy/deploy_output.h"
 #include "cli/output/one_line.h"
@@ -129,7 +130,10 @@ Result<RereadInputs> reread_inputs(const Context& context, const SubmittedJob& s
     NL_TRY(InputChanges changes, changes_of_files(submitted, files));
     const model::Submission submission = model::submission_of(submitted.spec);
     for (const std::string& name : files.columns) {
-        if (std::ranges::count(submission.columns, name) == 0) {
+        const auto is_same = [&](const std::string& own) {
+            return lower_case(own) == lower_case(name);
+        };
+        if (std::ranges::none_of(submission.columns, is_same)) {
             context.ui().warn(fmt::format(
                 "The column \"{}\" is new, so the job's command does not get it.",
                 one_line(name, kResumedInputWidth)
