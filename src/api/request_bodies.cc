@@ -15,7 +15,7 @@ struct DescribedBody {
 constexpr std::string_view kRegistrationBody =
     "{Job Submission:JobSubmission Region:string Namespace:string EnforceIndex:boolean "
     "JobModifyIndex:integer EvalPriority:integer PolicyOverride:boolean Environment:string "
-    "Hold:boolean KeepResults:boolean "
+    "Hold:boolean KeepResults:boolean Values:object "
     "PreserveCounts:boolean PreserveResources:boolean Resume:boolean}";
 
 constexpr DescribedBody kDescribedBodies[] = {
@@ -81,7 +81,8 @@ constexpr DescribedBody kDescribedBodies[] = {
     {"/v1/job/{id}/plan", "{Job Diff:boolean PolicyOverride:boolean}"},
     {"/v1/job/{id}/restart", kNoBody},
     {"/v1/job/{id}/revert",
-     "{JobID:string JobVersion:integer EnforcePriorVersion:integer PolicyOverride:boolean}"},
+     "{JobID:string JobVersion:integer EnforcePriorVersion:integer PolicyOverride:boolean "
+     "RestoreValues:boolean}"},
     {"/v1/job/{id}/run/again",
      "?{Steps:[]string All:boolean Only:boolean DryRun:boolean KeepSucceeded:boolean}"},
     {"/v1/job/{id}/run/cancel", kNoBody},

@@ -358,6 +358,10 @@ Result<void> apply(Applying& a, JobRegister&& command) {
         NL_TRY_VOID(apply(a, VariableApply{.variable = std::move(*command.environment)}));
     }
     if (command.values) {
+        // No version names the set of an earlier release command, which has failed.
+        if (!command.job->parent_id.empty()) {
+            prune_value_sets(a, command.job->namespace_, command.job->parent_id);
+        }
         NL_TRY_VOID(apply(a, VariableApply{.variable = std::move(*command.values)}));
     }
     command.job = with_item_numbers(
