@@ -413,7 +413,8 @@ Result<std::optional<GeneratedProject>> regenerate_project(
         .file = file.name,
         .recorded = earlier,
         .wanted = out.options,
-        .skips_build = reuses_images(context),
+        // The images of -from were built from this source, so the job must follow it.
+        .skips_build = context.on("no-build"),
         .is_image_given = is_image_given(context)
     };
     if (!release::needs_detection(facts)) {
@@ -594,8 +595,8 @@ Result<void> write_project(
         : is_git_push(context)
             ? "To change its settings, commit a job file from nomad-lite deploy -output."
         : names.size() == 1
-            ? fmt::format("Wrote {}: you can edit it, and it will not be overwritten.", list)
-            : fmt::format("Wrote {}: you can edit them, and they will not be overwritten.", list);
+            ? fmt::format("Wrote {}: you can edit it, and your edits will be kept.", list)
+            : fmt::format("Wrote {}: you can edit them, and your edits will be kept.", list);
     print_progress(
         context,
         fmt::format(

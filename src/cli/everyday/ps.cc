@@ -9,6 +9,8 @@
 namespace nl::cli {
 namespace {
 
+constexpr Duration kDeploymentStartsWithin = minutes(30);
+
 struct InstanceCounts {
     std::int64_t placed{};
     std::int64_t running{};
@@ -79,7 +81,16 @@ private:
 
     bool has_update_ended() const {
         const std::string status = deployment_status();
-        return status == "successful" || status == "failed" || status == "cancelled";
+        if (!status.empty()) {
+            return status == "successful" || status == "failed" || status == "cancelled";
+        }
+        // The servers start a deployment at once, and collect it some time after its end.
+        const bool has_deployments = job_["Type"].text() == "service" &&
+                                     std::ranges::any_of(job_["TaskGroups"].list(), [](Doc group) {
+                                         return group["Update"]["MaxParallel"].integer() > 0;
+                                     });
+        return has_deployments && job_["Status"].text() != "pending" &&
+               context_.env().now() - read_time(job_["SubmitTime"]) > kDeploymentStartsWithin;
     }
 
     /// A rollback does not run a migration again, and neither does a failed release.

@@ -1,5 +1,6 @@
 #include "cli/job/job_source.h"
 
+#include "base/shell_quote.h"
 #include "base/strings.h"
 #include "cli/text_file.h"
 #include "hcl/user_text.h"
@@ -54,7 +55,8 @@ bool lacks_only_images(const Context& context, JobText text) {
         return false;
     }
     for (std::string_view line : strings::split(text.source, "\n")) {
-        if (line.starts_with(kDeclaration) && line.substr(kDeclaration.size()).starts_with("image")) {
+        if (line.starts_with(kDeclaration) &&
+            line.substr(kDeclaration.size()).starts_with("image")) {
             line.remove_prefix(kDeclaration.size());
             text.variable_flags.emplace_back(line.substr(0, line.find('"')), "placeholder");
         }
@@ -66,14 +68,20 @@ Result<Value> from_hcl(const Context& context, JobText text) {
     const std::string name = text.filename;
     auto parsed = context.env().parse_job(text);
     if (!parsed) {
+        // Without it, the command for an environment's file would deploy production.
+        const std::string file_flag =
+            text.source.contains("\"environment\":") ? " -file " + shell_word(name) : "";
         return fail(
             ErrorCode::InvalidArgument,
             "Error parsing job file from {}:\n{}{}",
             name,
             parsed.error().message,
-            lacks_only_images(context, text)
-                ? "\nUse nomad-lite deploy -no-build to run this file with the currently running image"
-                : ""
+            lacks_only_images(context, text) ? fmt::format(
+                                                   "\nUse nomad-lite deploy -no-build{} to run "
+                                                   "this file with the currently running image",
+                                                   file_flag
+                                               )
+                                             : ""
         );
     }
     for (const std::string& warning : parsed->warnings) {
@@ -140,9 +148,7 @@ Result<JobSource> read_job(Context& context, Api& api, const std::string& path) 
     );
     if (json) {
         for (const std::string& key : unknown_keys(out.job)) {
-            context.ui().warn(
-                fmt::format("Warning: ignoring unknown job key {}", key)
-            );
+            context.ui().warn(fmt::format("Warning: ignoring unknown job key {}", key));
         }
     }
 

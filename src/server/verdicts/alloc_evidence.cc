@@ -4,6 +4,7 @@
 #include "model/allocation/instance_data.h"
 #include "model/allocation/task_event_words.h"
 #include "model/allocation/unreleased_image.h"
+#include "release/environments.h"
 #include "server/verdicts/failure_causes.h"
 #include "server/verdicts/hints.h"
 #include "server/verdicts/template_waits.h"
@@ -292,10 +293,12 @@ std::optional<TaskObservation> replaced_image(
             )
         };
         out.evidence.since = clamp_to_report_time(alloc, WallTime{event->time});
+        const std::string environment = release::split_environment_job(alloc.job_id()).environment;
         out.evidence.hint = {
             "image-replaced",
             "Load the released image on that node and restart the job, or release the current one "
-            "from the project's directory: nomad-lite deploy"
+            "from the project's directory: nomad-lite deploy" +
+                (environment.empty() ? "" : " -environment " + environment)
         };
         name_task(alloc, out.evidence);
         return out;

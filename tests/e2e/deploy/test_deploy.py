@@ -11,7 +11,7 @@ from deploy_support import commit, deploy, edit, git, last_line, line_of, says, 
 from driver_support import wait_driver
 from harness import BINARY, NO_CLOUD, Cluster, free_port, stop_leftovers, until
 
-YOURS = "you can edit it, and it will not be overwritten."
+YOURS = "you can edit it, and your edits will be kept."
 THREE_FILES = {"index.html": "<h1>one</h1>", "style.css": "h1 {}", "app.js": "1"}
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="the exec driver is root's")
 

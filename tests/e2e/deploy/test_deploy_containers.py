@@ -74,10 +74,11 @@ def test_a_database_keeps_its_data_and_password(world, tmp_path):
     world.deploy(shop, "-preview=try", "-ttl=0")
     assert api.get("/v1/job/shop-try-postgres")["Stop"] and not api.get("/v1/volume/backup/shop-try-postgres_data")["Schedule"]
 
+    assert not (shop / "shop-postgres.nomad.hcl").exists(), "a preview writes no job file"
+    (shop / "shop.nomad.hcl").unlink()
     for job in ("shop", "shop-postgres"):
         server.cli("job", "stop", "-detach", "-purge", job)
         server.cli("var", "purge", f"nomad/jobs/{job}")
-        (shop / f"{job}.nomad.hcl").unlink()
     assert "has data, but its password was deleted" in last_line(world.deploy(shop, *ORDERS, code=1))
     server.cli("var", "set", "nomad/jobs/shop-postgres", "password=a-new-one")
     # The second row was written after the base backup, so only the WAL has it. The restored role has the old password.

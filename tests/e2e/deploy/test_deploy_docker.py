@@ -21,7 +21,7 @@ from drivers.test_driver_containerd import Containerd
 from engines import IMAGE, BridgedEngine, RealEngine, usable
 from harness import DEADLINE, Cluster, free_port, unmount_leftovers, until
 
-YOURS = "you can edit it, and it will not be overwritten."
+YOURS = "you can edit it, and your edits will be kept."
 SERVE = """#!/bin/sh
 trap 'exit 0' TERM INT
 echo "$SECRET_KEY" > /www/secret

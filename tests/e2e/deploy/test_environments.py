@@ -3,6 +3,7 @@
 import itertools
 import json
 import os
+import pty
 import random
 import re
 import shutil
@@ -186,6 +187,11 @@ def test_a_rollback_returns_to_the_values_of_its_version(project):
     assert "The values of TAG, VALUE return" in said and "second-secret" not in said
     until("the first values", lambda: project.serving(project.job) == {"app 1 one"})
     assert (stored()["VALUE"], stored()["KEY"]) == ("one", "rotated")
+    keyboard, terminal = pty.openpty()
+    os.write(keyboard, b"n\n")
+    machine = project.host.machine
+    declined = subprocess.run([*machine.before, BINARY, "rollback"], cwd=project.directory, env=machine.environment, stdin=terminal, stdout=terminal, check=False)
+    assert declined.returncode == 1 and b"Reinstall version" in os.read(keyboard, 4096)
     said = project.run("rollback", "-keep-values", "-detach")
     assert "would reinstall" in said and "VALUE that were deployed" in said and stored()["VALUE"] == "one"
     assert "Deployed By" in project.run("job", "history", project.job)
