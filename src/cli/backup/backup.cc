@@ -701,12 +701,11 @@ void add_backup_commands(Registry& registry) {
     registry.add("volume restore", "Restore a backup into a volume", run_volume_restore)
         .argument("name")
         .help(
-            "Restores the latest backup into a volume that no job is using, or with -path a part "
-            "of it "
-            "while jobs run. A PostgreSQL whose WAL "
+            "Restores the latest backup into a volume that no job is using. A PostgreSQL whose WAL "
             "is archived recovers to its latest transaction, or to -time. To restore another "
             "cluster's backups, configure the same storage and import that cluster's key with "
-            "`operator store key -import`."
+            "`operator store key -import`. With -path, it restores one file or directory, and jobs "
+            "may keep running."
         )
         .example("volume restore -replace db")
         .example("volume restore -create -from db -backup 4f1c09aa db-copy")

@@ -2,6 +2,7 @@
 
 #include "base/strings.h"
 #include "cli/backup/backup.h"
+#include "cli/deploy/postgres_upgrade.h"
 #include "cli/deploy/preview.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/rollout.h"
@@ -84,6 +85,7 @@ public:
             return stocked;
         }
         NL_TRY(Value job, load_job(directory, name));
+        NL_TRY_VOID(check_postgres_versions(context_, api_, job, before_));
         const bool adopts_data = before_.is_null() && has_data;
         NL_TRY_VOID(run(std::move(job)));
         if (adopts_data && kind_.name == "postgres") {

@@ -7,6 +7,7 @@
 #include "cli/deploy/inventory.h"
 #include "cli/deploy/job_adjustments.h"
 #include "cli/deploy/job_images.h"
+#include "cli/deploy/postgres_upgrade.h"
 #include "cli/deploy/preview.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/project_job_file.h"
@@ -159,6 +160,7 @@ private:
     Result<void> deploy(Doc draft, VersionSubmitter& submitter) {
         NL_TRY(const VersionInputs inputs, gather_inputs(draft));
         NL_TRY(PlannedVersion version, plan_version(inputs));
+        NL_TRY_VOID(check_postgres_versions(context_, api_, version.job, before_));
         const auto released = apply(std::move(version), inputs, submitter);
         if (submitter.is_registered() && !inputs.pins.empty()) {
             update_needed_images();

@@ -5,6 +5,7 @@
 #include "cli/deploy/file_flags.h"
 #include "cli/deploy/hook.h"
 #include "cli/deploy/job_images.h"
+#include "cli/deploy/postgres_upgrade.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/project_selection.h"
 #include "detect/application.h"
@@ -198,6 +199,10 @@ void add_deploy_commands(Registry& registry) {
         )
         .duration_flag("ttl", "How long a preview runs; 0 stops it now.", "72h")
         .bool_flag("no-build", "Reuse the image that is currently running.")
+        .bool_flag(
+            kUpgradePostgresFlag,
+            "Deploy another major version of PostgreSQL, whose image upgrades the data by itself."
+        )
         .text_flag("image", "Use this image, from any registry.")
         .text_flag(
             "local-image", "Upload this image from the local engine instead of building one."

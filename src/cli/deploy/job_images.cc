@@ -398,7 +398,9 @@ Result<StringMap> make_images(
 ) {
     const std::string& directory = sources.directory;
     const Doc job = sources.job;
-    const agent::ImageClient client = image_client(api);
+    const agent::ImageClient client = agent::explaining_store_waits(
+        image_client(api), [&context](const std::string& line) { context.error("{}", line); }
+    );
     StringMap out;
     for (const auto& [variable, placeholder] : placeholders) {
         const auto use = use_of_image(job, placeholder);

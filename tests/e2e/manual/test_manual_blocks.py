@@ -34,6 +34,8 @@ nomad-lite sentinel test -data part -job j.nomad.hcl data.sentinel""",
 NOT_HERE = [
     ("README.md", ["./run "], "they build the program, and run these tests", ".ci/run"),
     ("docs/tutorials/web-app.md", ['task "postgres"'], "part of a job, which needs docker", "tests/e2e/manual/test_manual_containers.py"),
+    ("docs/guides/postgres-upgrade.md", ["nomad-lite "], "they need Docker and two versions of PostgreSQL", "tests/e2e/volumes/test_postgres_upgrade.py"),
+    ("docs/reference/store.md", ["restic forget"], "it needs a bucket", "tests/e2e/volumes/test_bucket_backups.py"),
     ("docs/guides/patroni.md", ["for node in", "nomad-lite job stop"], "they need three machines and Patroni", "tests/e2e/volumes/test_patroni_example.py"),
 ]
 BLOCKS = [(page, kind, text) for page in USER_PAGES for kind, text in blocks(read(f"{ROOT}/{page}")) if kind != "output"]
