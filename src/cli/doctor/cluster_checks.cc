@@ -24,6 +24,9 @@ constexpr std::size_t kDoctorNodesMax = 32;
 constexpr std::size_t kDoctorProbesMax = 128;
 /// An agent that has just started needs a moment.
 constexpr Duration kNodeConnectsWithin = seconds(3);
+/// A refused node looks connected for a moment at each attempt, so a session must last this long.
+constexpr int kNodeSessionPolls = 3;
+constexpr Duration kNodeSessionPoll = milliseconds(150);
 constexpr Duration kClockOffsetMax = seconds(10);
 
 enum class PeerPort : unsigned char { ServerRpc, ServerHttp, NodeTasks };
@@ -289,21 +292,28 @@ private:
     /// The servers may answer requests, and still refuse this node, which then is in none of their
     /// lists.
     void check_node_session() {
-        const auto connected =
-            retry_for(context_.env(), kNodeConnectsWithin, [&]() -> Result<void> {
-                NL_TRY(Api* const api, context_.api());
-                NL_TRY(const HttpReply reply, api->exchange("GET", {"agent", "health"}, {}, ""));
-                const Value health = wire::parse_json(reply.body).value_or(Value());
-                const Doc client = Doc(health)["client"];
-                return client.is_null() || client["ok"].flag()
-                           ? Result<void>()
-                           : failure("{}", client["message"].text());
-            });
-        if (!connected) {
-            add_error(
-                "not-connected",
-                fmt::format("This node gets no work: {}.", connected.error().message)
-            );
+        const auto api = context_.api();
+        std::string problem;
+        int healthy = 0;
+        const WaitOptions options{.timeout = kNodeConnectsWithin, .interval = kNodeSessionPoll};
+        for (Wait wait(context_.env(), nullptr, options); api && wait.next_round();) {
+            const auto reply = (*api)->exchange("GET", {"agent", "health"}, {}, "");
+            if (!reply) {
+                report_.skipped.push_back(
+                    fmt::format("this node's session ({})", reply.error().message)
+                );
+                return;
+            }
+            const Value health = wire::parse_json(reply->body).value_or(Value());
+            const Doc client = Doc(health)["client"];
+            healthy = client["ok"].flag() ? healthy + 1 : 0;
+            if (client.is_null() || healthy == kNodeSessionPolls) {
+                return;
+            }
+            problem = healthy == 0 ? client["message"].text() : problem;
+        }
+        if (!problem.empty()) {
+            add_error("not-connected", fmt::format("This node gets no work: {}.", problem));
         }
     }
 

@@ -86,6 +86,20 @@ def test_a_removed_node_and_a_copy_stop_and_keep_their_data():
         node.cli("uninstall", "-purge", "-yes")
 
 
+def test_doctor_says_why_the_servers_refuse_a_node():
+    with Cluster() as cluster:
+        server = Machine(cluster, "server", fixed_ports()).install("install", "-no-node")
+        node = Machine(cluster, "node").install(*server.invite())
+        until("the node", server.ready_nodes)
+        assert "not-connected" not in node.cli("doctor", check=False).stdout
+        assert node.terminate() == 0
+        for name in ("client-id", "secret-id"):
+            (node.files.parent / "client" / name).unlink()
+        node.start()
+        done = node.cli("doctor", check=False)
+        assert done.returncode == 1 and "needs an invitation of its own" in " ".join(done.stdout.split()), done.stdout
+
+
 def test_a_node_with_its_own_state_directory_joins(tmp_path):
     with Cluster() as cluster:
         server = Machine(cluster, "server", fixed_ports()).install("install", "-no-node")
