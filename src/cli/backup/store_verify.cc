@@ -71,11 +71,10 @@ void add_store_verify_command(Registry& registry) {
     registry
         .add("operator store verify", "Show or limit the verification of backups", run_store_verify)
         .help(
-            "The cluster reads the backups of every volume once a week, one volume after another, "
-            "and `top` reports "
-            "lost or damaged data. It reads at most 1 GiB a day by default, so large backups take "
-            "longer. Without "
-            "flags, this shows the progress."
+            "Shows how far the verification of backups has come, or changes its limit. The cluster "
+            "reads the backups of every volume once a week, one volume after another, and `top` "
+            "reports lost or damaged data. It reads at most 1 GiB a day by default, so large "
+            "backups take longer."
         )
         .example("operator store verify")
         .example("operator store verify -limit 10GiB")
