@@ -51,10 +51,10 @@ struct ValuesRig : testing::ClusterRig {
         return text_at(variable, {"Items", "KEY"});
     }
     std::size_t set_count() {
-        const Context now = context();
+        const Context current = context();
         std::size_t count = 0;
         for ([[maybe_unused]] const auto& row :
-             now.state.variables("default", model::kValueSetsPrefix)) {
+             current.state.variables("default", model::kValueSetsPrefix)) {
             ++count;
         }
         return count;
@@ -132,8 +132,8 @@ TEST(VersionValues, NeedTheRightsThatTheVariableNeeds) {
 
     const std::string meta = fmt::format(R"(,"Meta":{{"{}":"{}"}})", model::kValueSetMeta, set);
     ASSERT_EQ(rig.ask("PUT", "/v1/jobs", testing::job_json("other", meta)).status, 200);
-    const Context now = rig.context();
-    EXPECT_EQ(server::value_set_of(now.state, *now.state.job("default", "other")), nullptr);
+    const Context current = rig.context();
+    EXPECT_EQ(server::value_set_of(current.state, *current.state.job("default", "other")), nullptr);
 }
 
 }  // namespace
