@@ -4,6 +4,7 @@
 #include "base/strings.h"
 #include "cli/deploy/engine_query.h"
 #include "crypto/hash.h"
+#include "release/environments.h"
 
 #include <algorithm>
 #include <charconv>
@@ -88,6 +89,7 @@ std::unexpected<Error> upgrade_steps(
     int old_major,
     int new_major
 ) {
+    const std::string environment = release::split_environment_job(job["ID"].text()).environment;
     const std::string ns = api.settings().namespace_;
     const std::string id =
         (ns.empty() || ns == "default" ? "" : "-namespace=" + ns + " ") + job["ID"].text();
@@ -111,7 +113,7 @@ std::unexpected<Error> upgrade_steps(
         id,
         service,
         job["Meta"]["database_of"].is_null()
-            ? "nomad-lite deploy"
+            ? "nomad-lite deploy" + (environment.empty() ? "" : " -environment " + environment)
             : "Start only the database: nomad-lite job run ITS_JOB_FILE",
         kUpgradePostgresFlag
     );
