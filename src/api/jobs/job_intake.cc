@@ -159,10 +159,7 @@ std::optional<Response> other_namespace(
     return text_response(
         400,
         fmt::format(
-            "mismatched request namespace: the request specifies \"{}\", but the job specifies "
-            "\"{}\"",
-            asked,
-            own
+            "mismatched request namespace: the request specifies \"{}\", but the job specifies \"{}\"", asked, own
         )
     );
 }
@@ -204,10 +201,7 @@ std::expected<Intake, Response> take_job(
     if (context.state && purpose == IntakeFor::Registration && is_from_nomad_library(request) &&
         !request.path.ends_with("/jobs/parse")) {
         const std::string ns = first_of(
-            {text_param(request, "namespace"),
-             body.namespace_,
-             text_at(body.job, {"Namespace"}),
-             "default"}
+            {text_param(request, "namespace"), body.namespace_, text_at(body.job, {"Namespace"}), "default"}
         );
         if (const auto stored = context.state.job(ns, text_at(body.job, {"ID"}))) {
             completed = body.job;
@@ -392,8 +386,7 @@ Result<void> check_job_access(
                 !is_volume_of_job(job, volume, context)) {
                 return fail(
                     ErrorCode::PermissionDenied,
-                    "{}. This request requires a policy with host_volume \"{}\" {{ policy = \"{}\" "
-                    "}}",
+                    "{}. This request requires a policy with host_volume \"{}\" {{ policy = \"{}\" }}",
                     kPermissionDenied,
                     volume.source,
                     volume.read_only ? "read" : "write"
@@ -472,15 +465,12 @@ Result<void> check_registration(
     if (comes_after_others(job) && !state::workflows_have_runs(context.state)) {
         problems.push_back(fmt::format(
             "job \"{}\" is a workflow or has dependencies, which not all servers support; {}",
-            job.id,
-            state::kRaiseLevelAdvice
+            job.id, state::kRaiseLevelAdvice
         ));
     }
     if (job.gang && !state::has_queue_controls(context.state)) {
         problems.push_back(fmt::format(
-            "job \"{}\" is a gang, which not all servers support; {}",
-            job.id,
-            state::kRaiseLevelAdvice
+            "job \"{}\" is a gang, which not all servers support; {}", job.id, state::kRaiseLevelAdvice
         ));
     }
     if (auto text = dependency_cycle(job, context.state); !text.empty()) {
@@ -489,17 +479,11 @@ Result<void> check_registration(
     if (server::uses_rollouts(job) && !state::has_rollouts(context.state)) {
         problems.push_back(fmt::format(
             "job \"{}\" uses change_mode \"rollout\", which not all servers support; {}",
-            job.id,
-            state::kRaiseLevelAdvice
+            job.id, state::kRaiseLevelAdvice
         ));
     }
-    if (std::ranges::any_of(job.task_groups, jobspec::has_publish_options) &&
-        !state::has_publish_options(context.state)) {
-        problems.push_back(fmt::format(
-            "job \"{}\" sets options in a publish block, which not all servers support; {}",
-            job.id,
-            state::kRaiseLevelAdvice
-        ));
+    if (std::ranges::any_of(job.task_groups, jobspec::has_publish_options) && !state::has_publish_options(context.state)) {
+        problems.push_back(fmt::format("job \"{}\" sets options in a publish block, which not all servers support; {}", job.id, state::kRaiseLevelAdvice));
     }
     if (std::ranges::any_of(job.task_groups, jobspec::has_forwarding_options) &&
         !state::has_forwarding_options(context.state)) {
@@ -512,16 +496,13 @@ Result<void> check_registration(
     }
     if (is_published(job) && !state::has_publishing(context.state)) {
         problems.push_back(fmt::format(
-            "job \"{}\" publishes a service, which not all servers support; {}",
-            job.id,
-            state::kRaiseLevelAdvice
+            "job \"{}\" publishes a service, which not all servers support; {}", job.id, state::kRaiseLevelAdvice
         ));
     }
     if (server::is_backup_job(job)) {
         // Its task would be given the keys of the store and of all backups.
         problems.push_back(fmt::format(
-            "the driver \"{}\" is reserved for jobs created by `volume backup` and `volume "
-            "restore`",
+            "the driver \"{}\" is reserved for jobs created by `volume backup` and `volume restore`",
             model::kBackupDriver
         ));
     }

@@ -520,9 +520,7 @@ constexpr Route kJobsRoutes[] = {
      "Read a job.",
      reads<get_job>,
      {.answer = "Job", .timer = "job.get_job"}},
-    {{kGet, "/v1/job/", Where::Server, "ns:read-job", ""},
-     "Reject a request without a job ID.",
-     reads<no_job>},
+    {{kGet, "/v1/job/", Where::Server, "ns:read-job", ""}, "Reject a request without a job ID.", reads<no_job>},
 };
 
 }  // namespace

@@ -206,9 +206,7 @@ Result<int> run_history(Context& context, Api& api) {
     }
     const std::string wanted = context.text("version");
     if (const auto number = parse_integer(wanted); !wanted.empty() && (!number || *number < 0)) {
-        return failure(
-            "Error parsing version value \"{}\": it must be a non-negative integer", wanted
-        );
+        return failure("Error parsing version value \"{}\": it must be a non-negative integer", wanted);
     }
     NL_TRY(const FoundJob found, find_job(context, api, context.argument(0)));
     const Query query =
@@ -368,8 +366,7 @@ void add_job_read_commands(Registry& registry) {
     registry.add("job allocs", "List a job's allocations", run_allocs)
         .argument("job")
         .help(
-            "Lists a job's allocations. For a periodic or parameterized job, it lists those of the "
-            "latest run."
+            "Lists a job's allocations. For a periodic or parameterized job, it lists those of the latest run."
         )
         .example("job allocs web")
         .bool_flag("all", "Include results from earlier jobs with the same ID.")

@@ -55,8 +55,7 @@ bool lacks_only_images(const Context& context, JobText text) {
         return false;
     }
     for (std::string_view line : strings::split(text.source, "\n")) {
-        if (line.starts_with(kDeclaration) &&
-            line.substr(kDeclaration.size()).starts_with("image")) {
+        if (line.starts_with(kDeclaration) && line.substr(kDeclaration.size()).starts_with("image")) {
             line.remove_prefix(kDeclaration.size());
             text.variable_flags.emplace_back(line.substr(0, line.find('"')), "placeholder");
         }
@@ -148,7 +147,9 @@ Result<JobSource> read_job(Context& context, Api& api, const std::string& path) 
     );
     if (json) {
         for (const std::string& key : unknown_keys(out.job)) {
-            context.ui().warn(fmt::format("Warning: ignoring unknown job key {}", key));
+            context.ui().warn(
+                fmt::format("Warning: ignoring unknown job key {}", key)
+            );
         }
     }
 

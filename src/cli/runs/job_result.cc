@@ -201,9 +201,7 @@ Result<int> wait_for_result(
         NL_TRY_OR(const Value job, api.get({"job", job_id}), "Error waiting for job");
         const bool ended = Doc(job)["Status"].text() == "dead";
         const ApiPath path{"job", job_id, "allocations"};
-        NL_TRY_OR(
-            allocations, ended ? api.get(path) : wait.watch(path), "Error reading allocations"
-        );
+        NL_TRY_OR(allocations, ended ? api.get(path) : wait.watch(path), "Error reading allocations");
         if (ended) {
             break;
         }
@@ -220,10 +218,8 @@ Result<int> wait_for_result(
     for (const auto& [name, alloc] : last) {
         // Sidecars, and the tasks beside a leader, are stopped when the work is done.
         const bool has_succeeded =
-            alloc["ClientStatus"].text() == "complete" &&
-            alloc["ClientDescription"].text() != model::kOutOfTime &&
-            (alloc["DesiredStatus"].text() == "run" ||
-             alloc["DesiredDescription"].text() == model::kStoppedByGangLeader);
+            alloc["ClientStatus"].text() == "complete" && alloc["ClientDescription"].text() != model::kOutOfTime &&
+            (alloc["DesiredStatus"].text() == "run" || alloc["DesiredDescription"].text() == model::kStoppedByGangLeader);
         for (const auto& [task, state] : alloc["TaskStates"].map()) {
             run.print(alloc, task, state);
             if (has_succeeded) {

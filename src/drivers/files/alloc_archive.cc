@@ -51,19 +51,15 @@ FileAttributes attributes_of(archive_entry* entry) {
     archive_entry_xattr_reset(entry);
     while (archive_entry_xattr_next(entry, &key, &value, &size) == ARCHIVE_OK) {
         // Like the setuid bit below, the other namespaces can grant privileges.
-        if (const std::string_view name(key);
-            name.starts_with("user.") || name.starts_with("system.posix_acl_")) {
+        if (const std::string_view name(key); name.starts_with("user.") || name.starts_with("system.posix_acl_")) {
             out.extended[key] = std::string(static_cast<const char*>(value), size);
         }
     }
     if (archive_entry_filetype(entry) == AE_IFREG) {
         // Another node must not be able to plant a program that runs as root on this one. An owner
         // of -1, or an agent that cannot change owners, would leave the file to the agent's user.
-        const auto is_privileged = [](unsigned id) {
-            return id == 0 || id == ~0U || geteuid() != 0;
-        };
-        out.mode &=
-            ~((is_privileged(out.uid) ? 04000U : 0U) | (is_privileged(out.gid) ? 02000U : 0U));
+        const auto is_privileged = [](unsigned id) { return id == 0 || id == ~0U || geteuid() != 0; };
+        out.mode &= ~((is_privileged(out.uid) ? 04000U : 0U) | (is_privileged(out.gid) ? 02000U : 0U));
     }
     return out;
 }
@@ -91,9 +87,7 @@ Result<std::string> name_on_disk(const char* utf8, const char* native, bool is_d
     }
     const std::string enclosed = "/" + name + "/";
     if (enclosed.contains("//") || enclosed.contains("/./") || enclosed.contains("/../")) {
-        return fail(
-            ErrorCode::InvalidArgument, "the archive contains the invalid path \"{}\"", name
-        );
+        return fail(ErrorCode::InvalidArgument, "the archive contains the invalid path \"{}\"", name);
     }
     if (!is_disk) {
         return name;
@@ -132,9 +126,7 @@ public:
             NL_TRY_VOID(add(entry));
         }
         return fail(
-            ErrorCode::TooLarge,
-            "the ephemeral disk exceeds the limit of {} files",
-            kArchiveFilesMax
+            ErrorCode::TooLarge, "the ephemeral disk exceeds the limit of {} files", kArchiveFilesMax
         );
     }
 
@@ -235,9 +227,7 @@ private:
         );
         if (target.empty()) {
             return fail(
-                ErrorCode::InvalidArgument,
-                "the hard link \"{}\" does not point to a file in the archive",
-                name
+                ErrorCode::InvalidArgument, "the hard link \"{}\" does not point to a file in the archive", name
             );
         }
         const std::size_t slash = target.rfind('/');
@@ -264,9 +254,7 @@ private:
             bytes_ += size;
             if (max_bytes_ > 0 && bytes_ > max_bytes_) {
                 return fail(
-                    ErrorCode::TooLarge,
-                    "the ephemeral disk exceeds the limit of {} bytes",
-                    max_bytes_
+                    ErrorCode::TooLarge, "the ephemeral disk exceeds the limit of {} bytes", max_bytes_
                 );
             }
             for (std::string_view left(static_cast<const char*>(data), size); !left.empty();) {

@@ -75,11 +75,7 @@ void NodeStreams::more(SessionId id, protocol::NodeMore frame, const Now& at) {
         return;
     }
     if (found->second.stage == Stage::New) {
-        refuse(
-            id,
-            {ErrorCode::FailedPrecondition,
-             "protocol error: a node session must start with a hello message"}
-        );
+        refuse(id, {ErrorCode::FailedPrecondition, "protocol error: a node session must start with a hello message"});
     } else if (frame.services) {
         services(id, std::move(*frame.services), at);
     } else if (frame.watch) {
@@ -117,9 +113,8 @@ void NodeStreams::tick(const Now& at) {
 
 void NodeStreams::time_watch(SessionId id, std::uint64_t number, const Now& at) {
     const protocol::WatchRequest& request = sessions_.at(id).watches.at(number).request;
-    const auto alloc = request.kind == protocol::WatchKind::Alloc
-                           ? at.snapshot.alloc(request.alloc_id)
-                           : std::nullopt;
+    const auto alloc = request.kind == protocol::WatchKind::Alloc ? at.snapshot.alloc(request.alloc_id)
+                                                                  : std::nullopt;
     if (const Duration left = alloc ? remaining_gang_delay(*alloc, at.wall) : Duration{};
         left.ns > 0) {
         timed_watches_.emplace(at.now + left, id, number);
@@ -435,9 +430,7 @@ Result<Bytes> NodeStreams::look(
                 );
             }
             if (!options_.sign_identity) {
-                return fail(
-                    ErrorCode::Unimplemented, "this server cannot sign workload identities"
-                );
+                return fail(ErrorCode::Unimplemented, "this server cannot sign workload identities");
             }
             NL_TRY(
                 const protocol::IdentityAnswer answer,
@@ -446,10 +439,7 @@ Result<Bytes> NodeStreams::look(
             return encode(answer);
         }
     }
-    return fail(
-        ErrorCode::InvalidArgument,
-        "unknown watch type; check that servers and nodes run the same version"
-    );
+    return fail(ErrorCode::InvalidArgument, "unknown watch type; check that servers and nodes run the same version");
 }
 
 void NodeStreams::watch_changes(const std::vector<state::Effects>& effects, const Now& at) {
