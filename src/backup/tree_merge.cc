@@ -289,9 +289,11 @@ private:
         }
         Result<void> moved;
         if (rename_into(from, name, to, name, options_.replaces) != 0) {
+            if (errno != EXDEV) {
+                return merge_error("create", path);
+            }
             const std::string copy = ".nomad-restore-" + io::random_uuid().str();
-            moved = errno == EXDEV ? copy_entry(from, to, name, copy, info)
-                                   : merge_error("create", path);
+            moved = copy_entry(from, to, name, copy, info);
             if (moved && rename_into(to, copy, to, name, options_.replaces) != 0) {
                 moved = merge_error("create", path);
             }
