@@ -167,6 +167,20 @@ ELSEWHERE = {
     "nomad-lite job logs -access shop": "tests/e2e/services/test_balancer_protocols.py",
     "nomad-lite network peer add laptop > cluster.conf": "tests/e2e/services/test_private_network.py",
     "nomad-lite network peer delete laptop": "tests/e2e/services/test_private_network.py",
+    "deploy -from staging": "tests/e2e/deploy/test_environments.py",
+    "deploy web": "tests/e2e/deploy/test_environments.py",
+    "exec -t": "tests/e2e/deploy/test_environments.py",
+    "volume backup -files": "tests/e2e/volumes/test_bucket_backups.py",
+    "volume restore -path": "tests/e2e/volumes/test_bucket_backups.py",
+    "volume backup -file-by-file": "tests/e2e/volumes/test_bucket_backups.py",
+    "operator store verify -limit off": "tests/e2e/volumes/test_bucket_backups.py",
+    "operator store verify -limit": "tests/e2e/volumes/test_bucket_backups.py",
+    "volume restore -create": "tests/e2e/volumes/test_bucket_backups.py",
+    "volume backup -verify": "tests/e2e/volumes/test_backups.py",
+    "job submit -resume ID -reread": "tests/e2e/submitters/test_changed_inputs.py",
+    "job submit -each-value": "tests/e2e/submitters/test_changed_inputs.py",
+    "job logs ID INPUT": "tests/e2e/submitters/test_changed_inputs.py",
+    "job stop ID INPUT": "tests/e2e/submitters/test_changed_inputs.py",
 }
 
 
