@@ -115,8 +115,8 @@ void NodeFingerprinter::stop() {
 void NodeFingerprinter::run_slow_fingerprints() {
     StringMap found = drivers_->registry().network().attributes();
     const auto nvidia = setup_->options.plugins.find("nomad-device-nvidia");
-    const ValueMap block = nvidia == setup_->options.plugins.end() ? ValueMap{} : nvidia->second.config;
-    const Result<drivers::CardScan> found_cards = drivers::find_nvidia_devices(block);
+    const ValueMap card_options = nvidia == setup_->options.plugins.end() ? ValueMap{} : nvidia->second.config;
+    const Result<drivers::CardScan> found_cards = drivers::find_nvidia_devices(card_options);
     if (!found_cards) {
         io::log_warn("client", "{}", found_cards.error().message);
     }
@@ -133,7 +133,7 @@ void NodeFingerprinter::run_slow_fingerprints() {
         }
         publish_fingerprint();
     });
-    card_monitor_.start(block, [this](const drivers::CardScan& scan) {
+    card_monitor_.start(card_options, [this](const drivers::CardScan& scan) {
         loop_->post([this, scan] {
             if (apply_card_scan(scan)) {
                 publish_fingerprint();
