@@ -40,7 +40,8 @@ TEST(S3Objects, RetriesContinueUntilTheDeadline) {
 }
 
 TEST(S3Objects, ADenialIsNotRetriedAndNamesAWrongClock) {
-    const ScriptedServer server({{"403 Forbidden", "Date: Sat, 01 Jan 2000 00:00:00 GMT\r\n"}});
+    const ScriptedResponse denial{"403 Forbidden", "Date: Sat, 01 Jan 2000 00:00:00 GMT\r\n"};
+    const ScriptedServer server({denial});
     const auto put = client_of(server).put("object", "abc");
     ASSERT_FALSE(put);
     EXPECT_EQ(put.error().code, ErrorCode::PermissionDenied);
