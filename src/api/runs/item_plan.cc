@@ -6,9 +6,59 @@
 #include "model/answers/item_responses.h"
 #include "model/runs/submission.h"
 #include "server/runs/earlier_results.h"
+#include "state/queries/items.h"
 #include "wire/json.h"
 
+#include <map>
+
 namespace nl::api {
+namespace {
+
+/// Returns the input that owns the files which a command may have named after each index.
+std::map<std::uint32_t, std::string> inputs_by_index(
+    const model::Job& job, const state::Snapshot& snapshot
+) {
+    std::map<std::uint32_t, std::string> out;
+    for (const model::ItemRecord& record :
+         state::item_records(snapshot.tables(), job.namespace_, job.id)) {
+        if (record.group->job_create_index != job.create_index) {
+            continue;
+        }
+        if (record.outcome == model::ItemOutcome::Succeeded) {
+            out[record.index] = record.input;
+        } else if (!record.started.is_zero()) {
+            out.erase(record.index);
+        }
+    }
+    for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
+        if (alloc.job().create_index == job.create_index && !alloc.terminal()) {
+            out[alloc.name_index()] =
+                state::input_text(alloc.group().each.as_list(), alloc.name_index());
+        }
+    }
+    return out;
+}
+
+std::vector<std::int64_t> last_indexes_of(
+    const Value::List& inputs, const model::Job& job, const state::Snapshot& snapshot
+) {
+    std::multimap<std::string, std::int64_t> indexes;
+    for (const auto& [index, input] : inputs_by_index(job, snapshot)) {
+        indexes.emplace(input, index);
+    }
+    std::vector<std::int64_t> out(inputs.size(), -1);
+    for (std::uint32_t position = 0; position < inputs.size(); ++position) {
+        const std::string input = state::input_text(&inputs, position);
+        if (const auto same = indexes.lower_bound(input);
+            same != indexes.end() && same->first == input) {
+            out[position] = same->second;
+            indexes.erase(same);
+        }
+    }
+    return out;
+}
+
+}  // namespace
 
 Outcome plan_job_items(const Request& request, const PathValues& path, const Context& context) {
     constexpr std::size_t kPlannedInputsMax = 10'000;
@@ -29,7 +79,7 @@ Outcome plan_job_items(const Request& request, const PathValues& path, const Con
     }
     model::Job next = *current;
     ++next.version;
-    model::ItemPlan out;
+    model::ItemPlan out{.last_indexes = last_indexes_of(*inputs, *current, context.state)};
     for (const model::ReusedItem& item : server::resumable_items(
              context.state, next, current->task_groups.front(), inputs, false, context.wall
          )) {

@@ -20,6 +20,11 @@ std::int64_t create_index_of(const Value& job) {
     return Doc(job)["CreateIndex"].integer();
 }
 
+/// A resume counts as a submission. A stop changes the job too, but does not count.
+std::int64_t submit_index_of(const Value& job) {
+    return Doc(job)["Stop"].flag() ? create_index_of(job) : Doc(job)["JobModifyIndex"].integer();
+}
+
 Result<Value::List> list_in_namespace(Api& api, const std::string& ns, const std::string& prefix) {
     Query query{{"prefix", prefix}, {"meta", "true"}};
     if (!ns.empty()) {
@@ -78,7 +83,7 @@ Result<Value> find_last_submission(
             return read_submission(job).is_submitted;
         });
     }
-    std::ranges::sort(jobs, std::greater(), create_index_of);
+    std::ranges::sort(jobs, std::greater(), submit_index_of);
     jobs.resize(std::min(jobs.size(), kOthersSubmissionsSkippedMax));
     Value token;
     if (!jobs.empty() && !api.settings().token.empty()) {

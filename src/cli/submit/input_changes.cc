@@ -12,17 +12,28 @@ namespace nl::cli {
 namespace {
 
 /// Returns the position in the changed list of the input that belongs at each index.
-std::vector<std::size_t> order_that_keeps_indexes(const InputChanges& changes) {
+std::vector<std::size_t> order_that_keeps_indexes(
+    const InputChanges& changes, std::span<const std::int64_t> last_indexes
+) {
     const std::size_t count = changes.inputs.size();
     std::vector<std::size_t> out(count, count);
+    const auto take = [&](std::size_t index, std::size_t position) {
+        const bool is_free = index < count && out[index] == count;
+        if (is_free) {
+            out[index] = position;
+        }
+        return is_free;
+    };
     std::vector<std::size_t> others;
     for (std::size_t position = 0; position < count; ++position) {
-        if (const std::size_t origin = changes.origins[position].value_or(count); origin < count) {
-            out[origin] = position;
-        } else {
+        const bool has_run = position < last_indexes.size() && last_indexes[position] >= 0;
+        if (!has_run || !take(static_cast<std::size_t>(last_indexes[position]), position)) {
             others.push_back(position);
         }
     }
+    std::erase_if(others, [&](std::size_t position) {
+        return take(changes.origins[position].value_or(count), position);
+    });
     auto next = others.begin();
     for (std::size_t& position : out) {
         position = position < count ? position : *next++;
@@ -38,7 +49,9 @@ std::size_t InputChanges::added() const {
 }
 
 InputChanges compare_inputs(
-    const std::vector<std::string>& old, const std::vector<std::string>& current, bool keeps_indexes
+    const std::vector<std::string>& old,
+    const std::vector<std::string>& current,
+    std::span<const std::int64_t> last_indexes
 ) {
     std::multimap<std::string_view, std::size_t> unmatched;
     for (std::size_t index = 0; index < old.size(); ++index) {
@@ -57,11 +70,11 @@ InputChanges compare_inputs(
         found.removed.push_back(index);
     }
     std::ranges::sort(found.removed);
-    if (!keeps_indexes && !found.is_empty()) {
-        return found;
+    if (found.is_empty()) {
+        last_indexes = {};
     }
     InputChanges out{.removed = found.removed};
-    for (const std::size_t position : order_that_keeps_indexes(found)) {
+    for (const std::size_t position : order_that_keeps_indexes(found, last_indexes)) {
         out.inputs.push_back(found.inputs[position]);
         out.origins.push_back(found.origins[position]);
     }

@@ -5,7 +5,9 @@
 #include "base/error.h"
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -23,10 +25,13 @@ struct InputChanges {
     bool is_empty() const { return removed.empty() && added() == 0; }
 };
 
-/// The result has the order of `current`, unless nothing but the order has changed. With
-/// `keeps_indexes`, as many inputs as possible stay where they are.
+/// Any script may name its files after the index of its item, so as many inputs as possible stay
+/// where they are. `last_indexes` may say for each of `current` where it ran before a shorter list
+/// moved it, or -1. It then returns there, so that no other input overwrites its files.
 InputChanges compare_inputs(
-    const std::vector<std::string>& old, const std::vector<std::string>& current, bool keeps_indexes
+    const std::vector<std::string>& old,
+    const std::vector<std::string>& current,
+    std::span<const std::int64_t> last_indexes = {}
 );
 
 /// Returns the rows of a table with the columns `have` as rows with the columns `wanted`, which are

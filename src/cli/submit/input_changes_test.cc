@@ -11,18 +11,20 @@ namespace {
 using InputList = std::vector<std::string>;
 
 TEST(InputChanges, AnotherOrderChangesNothing) {
-    const InputChanges changes = compare_inputs({"b", "a", "b"}, {"a", "b", "b"}, false);
+    const InputChanges changes = compare_inputs({"b", "a", "b"}, {"a", "b", "b"});
     EXPECT_TRUE(changes.is_empty());
     EXPECT_EQ(changes.inputs, (InputList{"b", "a", "b"}));
 }
 
 TEST(InputChanges, ANewInputTakesTheIndexOfARemovedOne) {
+    EXPECT_EQ(compare_inputs({"a", "b", "c"}, {"d", "a", "c"}).inputs, (InputList{"a", "d", "c"}));
+    EXPECT_EQ(compare_inputs({"a", "b", "c"}, {"b", "c"}).inputs, (InputList{"c", "b"}));
+}
+
+TEST(InputChanges, AMovedInputReturnsToTheIndexUnderWhichItRan) {
+    const std::vector<std::int64_t> last_indexes{1, 2, -1};
     EXPECT_EQ(
-        compare_inputs({"a", "b", "c"}, {"d", "a", "c"}, true).inputs, (InputList{"a", "d", "c"})
-    );
-    EXPECT_EQ(compare_inputs({"a", "b", "c"}, {"b", "c"}, true).inputs, (InputList{"c", "b"}));
-    EXPECT_EQ(
-        compare_inputs({"a", "b", "c"}, {"d", "a", "c"}, false).inputs, (InputList{"d", "a", "c"})
+        compare_inputs({"c", "b"}, {"b", "c", "d"}, last_indexes).inputs, (InputList{"d", "b", "c"})
     );
 }
 
@@ -36,7 +38,7 @@ TEST(InputChanges, EveryInputIsAccountedFor) {
         };
         const InputList old = list();
         const InputList current = list();
-        const InputChanges changes = compare_inputs(old, current, seed % 2 == 0);
+        const InputChanges changes = compare_inputs(old, current);
         EXPECT_TRUE(std::ranges::is_permutation(changes.inputs, current)) << seed;
         InputList accounted;
         for (std::size_t index = 0; index < changes.inputs.size(); ++index) {
@@ -44,7 +46,7 @@ TEST(InputChanges, EveryInputIsAccountedFor) {
                 origin < old.size()) {
                 accounted.push_back(old[origin]);
                 EXPECT_EQ(old[origin], changes.inputs[index]) << seed;
-                EXPECT_TRUE(seed % 2 == 1 || origin == index || origin >= current.size()) << seed;
+                EXPECT_TRUE(origin == index || origin >= current.size()) << seed;
             }
         }
         for (const std::size_t index : changes.removed) {

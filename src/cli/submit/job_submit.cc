@@ -500,7 +500,7 @@ Result<int> resume_submitted_job(
     if (context.on("reread")) {
         NL_TRY_OR(
             reread,
-            reread_inputs(context, submitted),
+            reread_inputs(context, api, submitted),
             "Cannot read the inputs of job \"{}\" again",
             submitted.spec.id
         );

@@ -10,7 +10,6 @@
 #include "cli/submit/output_files.h"
 #include "cli/submit/recorded_source.h"
 #include "model/answers/item_responses.h"
-#include "model/runs/item_indexes.h"
 #include "model/runs/item_row.h"
 
 #include <unistd.h>
@@ -40,11 +39,7 @@ Result<InputChanges> changes_of_files(const SubmittedJob& submitted, const Submi
     if (!columns.empty()) {
         NL_TRY(inputs, with_columns(inputs, files.columns, columns));
     }
-    return compare_inputs(
-        own_inputs(submitted),
-        inputs,
-        model::stores_results_by_index(submitted.spec, submitted.group())
-    );
+    return compare_inputs(own_inputs(submitted), inputs);
 }
 
 std::string count_of_changes(const InputChanges& changes) {
@@ -124,10 +119,14 @@ std::string reason_to_run(const model::JobItem& item) {
 
 }  // namespace
 
-Result<RereadInputs> reread_inputs(const Context& context, const SubmittedJob& submitted) {
+Result<RereadInputs> reread_inputs(
+    const Context& context, Api& api, const SubmittedJob& submitted
+) {
     NL_TRY(const FileSelection selection, selection_to_reread(context, submitted));
     NL_TRY(SubmittedFiles files, select_submitted_files(context, selection));
     NL_TRY(InputChanges changes, changes_of_files(submitted, files));
+    NL_TRY(const model::ItemPlan plan, read_item_plan(api, submitted.spec.id, changes.inputs));
+    changes = compare_inputs(own_inputs(submitted), changes.inputs, plan.last_indexes);
     const model::Submission submission = model::submission_of(submitted.spec);
     for (const std::string& name : files.columns) {
         const auto is_same = [&](const std::string& own) {
@@ -185,8 +184,6 @@ Result<void> announce_input_changes(
     const Context& context, Api& api, const SubmittedJob& submitted, const InputChanges& changes
 ) {
     const std::string& id = submitted.spec.id;
-    // Older servers would keep a result that a corrected row has since overwritten.
-    NL_TRY_VOID(read_item_plan(api, id, {}));
     if (changes.is_empty()) {
         print_progress(context, "The inputs have not changed.");
         return {};
@@ -221,7 +218,7 @@ Result<int> print_resume_plan(
         return failure("With -resume, -dry-run lists the inputs of an array, but this job has none"
         );
     }
-    const InputChanges planned = changes != nullptr ? *changes : compare_inputs(old, old, true);
+    const InputChanges planned = changes != nullptr ? *changes : compare_inputs(old, old);
     const std::string& id = submitted.spec.id;
     NL_TRY(const model::ItemPlan plan, read_item_plan(api, id, planned.inputs));
     NL_TRY_OR(

@@ -15,7 +15,7 @@ struct RereadInputs {
 };
 
 /// Reads the job's source, or the one in the flags, and checks the result as a submission would.
-Result<RereadInputs> reread_inputs(const Context& context, const SubmittedJob& submitted);
+Result<RereadInputs> reread_inputs(const Context& context, Api& api, const SubmittedJob& submitted);
 
 /// Warns if the source of a job that keeps its inputs has changed.
 void mention_changed_source(const Context& context, const SubmittedJob& submitted);

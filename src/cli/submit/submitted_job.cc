@@ -313,6 +313,7 @@ private:
         context_.error("{}: {}.", id_, reason);
         if (submitted_.has_one_task()) {
             note("To run it once that is repaired:\n  " + next_.resume(""));
+            note("To wait for another job instead, add -after with that job's ID.");
         }
         return true;
     }

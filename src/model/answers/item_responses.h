@@ -143,8 +143,10 @@ struct ItemChanges {
 struct ItemPlan {
     /// The positions in that list of the inputs that would keep their success, in ascending order.
     std::vector<std::int64_t> reused{};
+    /// For each input of that list, the index under which it has succeeded or is running, or -1.
+    std::vector<std::int64_t> last_indexes{};
 
-    NL_FIELDS(ItemPlan, (1, reused))
+    NL_FIELDS(ItemPlan, (1, reused), (2, last_indexes))
 };
 
 }  // namespace nl::model

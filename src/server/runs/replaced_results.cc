@@ -64,15 +64,20 @@ std::set<Uuid> replaced_results(const state::Snapshot& snapshot, const model::Jo
         for (const model::ReusedItem& item : step->reused) {
             kept.insert(item.alloc_id);
         }
+        std::map<std::uint32_t, std::string_view> input_at;
+        for (const model::ItemRecord* record : later->second.started) {
+            input_at[record->index] = record->input;
+        }
         for (auto earlier = runs.begin(); earlier != later; ++earlier) {
             const auto is_new = [&](const model::ItemRecord* record) {
                 return !earlier->second.listed.contains(record->input);
             };
-            if (!shares_indexes && std::ranges::none_of(later->second.started, is_new)) {
-                continue;
-            }
+            const bool replaces_any =
+                shares_indexes || std::ranges::any_of(later->second.started, is_new);
             for (const model::ItemRecord* record : earlier->second.started) {
-                if (!kept.contains(record->alloc_id)) {
+                const auto other = input_at.find(record->index);
+                const bool lost_index = other != input_at.end() && other->second != record->input;
+                if ((replaces_any || lost_index) && !kept.contains(record->alloc_id)) {
                     out.insert(record->alloc_id);
                 }
             }

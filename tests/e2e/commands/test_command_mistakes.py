@@ -193,7 +193,7 @@ def test_a_mistake_takes_effect_or_is_refused(lab, mistake):
     ("-max-failures 1 echo", 2, "requires -each"),
     ("-max-failures -1 -each t.csv echo", 2, "at least 0"),
     ("-name a/b echo", 2, "letters, digits"),
-    ("-dry-run -resume shop", 2, "cannot be combined"),
+    ("-dry-run -attach shop", 2, "cannot be combined"),
     ("-name fit -attach shop", 2, "cannot be combined"),
 ])
 def test_a_preview_or_a_misused_flag_of_submit_sends_nothing(lab, words, code, said):

@@ -73,7 +73,7 @@ def test_only_new_changed_and_failed_rows_run(project):
     kept = project.resume(code=1).stderr
     assert "runs.csv has changed: 2 inputs are new or changed, and 2 are removed" in kept and "add -reread" in kept
     assert project.plan("-reread") == [
-        ["run", "d,4", "it is new"], ["run", "c,3", "it failed with exit code 1"], ["run", "b,20", "it has changed"], ["keep", "a,1", "it has succeeded"],
+        ["keep", "a,1", "it has succeeded"], ["run", "d,4", "it is new"], ["run", "c,3", "it failed with exit code 1"], ["run", "b,20", "it has changed"],
         ["drop", "b,2", "it is no longer listed"], ["drop", "e,5", "it is no longer listed"]]
     assert project.take_done() == []
 
@@ -81,7 +81,7 @@ def test_only_new_changed_and_failed_rows_run(project):
     assert "4 of 4 items succeeded" in project.resume("-reread").stderr
     assert project.take_done() == ["b,20", "c,3", "d,4"]
     assert project.cli("job", "logs", project.job, "a").stdout == "a,1\n"
-    assert [one["Attempts"] for one in json.loads(project.cli("job", "items", "-json", project.job).stdout)] == [1, 3, 1, 1]
+    assert [one["Attempts"] for one in json.loads(project.cli("job", "items", "-json", project.job).stdout)] == [1, 1, 3, 1]
 
     # The corrected row has replaced this one's file, so its first success is void.
     project.table("a,1", "b,2")
@@ -125,6 +125,17 @@ def test_files_that_are_named_after_an_index_are_not_mixed_up(project):
         items = json.loads(project.cli("job", "items", "-json", project.job).stdout)
         assert sorted((project.path / f"{one['Index']}.txt").read_text() for one in items) == sorted(lines.splitlines(True))
         assert all((project.path / f"{one['Index']}.txt").read_text() == one["Input"] + "\n" for one in items)
+
+
+def test_no_input_overwrites_the_file_that_a_script_named_after_the_index_of_another(project):
+    write(project.path, {"list": "b\nc\n", "script": 'echo "$1" | tee -a done > $NOMAD_ALLOC_INDEX.txt\n'})
+    project.begin("-here", "-each-line", "list", "sh", "script")
+    project.take_done()
+    for inputs, runs in (("abc", "a"), ("a", ""), ("dea", "de"), ("abde", "b")):
+        write(project.path, {"list": "\n".join(inputs)})
+        project.resume("-reread")
+        assert project.take_done() == list(runs)
+        assert set(inputs) <= {file.read_text().strip() for file in project.path.glob("*.txt")}
 
 
 def test_an_upload_is_sent_again_and_keeps_its_successes(project):
@@ -224,6 +235,13 @@ def test_every_command_finds_a_job_by_its_name_or_as_the_last(project):
     assert not project.agent.api().get(f"/v1/job/{other}")["Stop"]
     project.cli("stop", "-yes", "last")
     assert project.agent.api().get(f"/v1/job/{other}")["Stop"]
+
+
+def test_a_resumed_job_becomes_the_last(project):
+    project.begin("-here", "false", code=1)
+    project.submit("-here", "-wait", "true")
+    project.submit("-resume", project.job)
+    project.cli("job", "wait", "@last", code=1)
 
 
 def test_an_input_after_a_job_stops_nothing(project):
