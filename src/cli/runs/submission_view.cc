@@ -143,7 +143,7 @@ void show_submission(const Context& context, Api& api, Doc job) {
     }
     if (submission.is_array) {
         pairs.emplace_back(
-            "Outcomes",
+            "Results",
             fmt::format("{} job items {}", context.program(), shell_word(job["ID"].text()))
         );
     }

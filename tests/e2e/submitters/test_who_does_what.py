@@ -168,7 +168,7 @@ def test_an_isolated_command_is_shown_as_it_was_typed(lab):
     (lab.homes / "one/upload/a.csv").touch()
     for words, shown in ((["echo ${HOME} {}"], "echo ${HOME} {}"), (["--", "echo", "a b", "out/{}"], "echo 'a b' out/{}")):
         job = lab.cli("job", "submit", "-upload", "/var/lib/home/one/upload", "-each", "*.csv", *words).stdout.strip()
-        assert f"Command = {shown}\n\n" in lab.cli("job", "status", job).stdout
+        assert f"Command = {shown}\nResults = nomad-lite job items {job}\n\n" in lab.cli("job", "status", job).stdout
 
 
 def test_limits_are_rejected_where_they_would_have_no_effect():
