@@ -18,6 +18,13 @@ std::string hash_of_value(const std::string& value) {
     return hex_encode(crypto::sha256(value).substr(0, kValueHashBytes));
 }
 
+void supersede_user_value(StringMap& record, const std::string& item) {
+    const auto mark = record.find(item + kSetByUser);
+    if (mark != record.end() && !mark->second.starts_with(kSuperseded)) {
+        mark->second = kSuperseded + mark->second;
+    }
+}
+
 StringMap read_import_record(const StringMap& items) {
     StringMap out;
     if (const auto record = items.find(compose::kImportedItems); record != items.end()) {

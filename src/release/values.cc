@@ -53,6 +53,11 @@ Result<ValuePlan> plan_values(
         const std::string last = std::exchange(record[name], hash_of_value(value));
         const auto current = stored.find(name);
         const bool exists = current != stored.end();
+        const std::string latest_key = name + kLatestImport;
+        const std::string latest = record.contains(latest_key) ? record.at(latest_key) : "";
+        if (latest != record[name]) {
+            record.erase(latest_key);
+        }
         if (last == record[name] || (exists && current->second == value)) {
             continue;
         }
@@ -64,11 +69,16 @@ Result<ValuePlan> plan_values(
             if (local.defaulted.contains(name)) {
                 continue;
             }
-            conflicts.push_back(name);
+            // A `var set` that only undid a rollback brought no new value.
+            if (hash_of_value(current->second) != latest) {
+                conflicts.push_back(name);
+            }
         }
         if (!last.empty()) {
             out.replaced.insert(name);
+            record[latest_key] = hash_of_value(value);
         }
+        supersede_user_value(record, name);
         out.after[name] = value;
         out.stored.push_back(name);
     }

@@ -10,14 +10,15 @@
 namespace nl::release {
 namespace {
 
-/// The record's entry "ITEM!" says that `var set` stored the item's value: it has the value's hash,
-/// a period and an index. If an import then adopts that value, the entry keeps the versions from
-/// before the adoption from replacing it. Earlier releases keep the entry, too.
-constexpr char kSetByUser = '!';
-
 std::string entry_or_empty(const StringMap& map, const std::string& key) {
     const auto found = map.find(key);
     return found == map.end() ? "" : found->second;
+}
+
+/// Returns what identifies the last `var set` of `item`; empty if there was none.
+std::string last_user_change(const StringMap& record, const std::string& item) {
+    const std::string mark = entry_or_empty(record, item + kSetByUser);
+    return mark.starts_with(kSuperseded) ? mark.substr(1) : mark;
 }
 
 /// Replaces the entries about the values from which `item` was built.
@@ -51,11 +52,14 @@ StringMap items_for_version(const IndexedItems& stored, const IndexedItems& set)
         if (const auto current = out.find(name); current != out.end()) {
             const std::string hash = hash_of_value(current->second);
             const std::string mark = entry_or_empty(record, mark_key);
-            const bool is_marked = mark.starts_with(hash);
-            if (hash != imported && !is_marked) {
+            // The web interface and earlier releases change a value without a mark.
+            const bool has_live_mark = !mark.empty() && !mark.starts_with(kSuperseded);
+            if (!mark.starts_with(hash) && (hash != imported || has_live_mark)) {
                 record[mark_key] = fmt::format("{}.{}", hash, stored.index);
             }
-            if (hash != imported || (is_marked && mark != entry_or_empty(set_record, mark_key))) {
+            const std::string change = last_user_change(record, name);
+            if (hash != imported ||
+                (!change.empty() && change != last_user_change(set_record, name))) {
                 continue;
             }
         } else if (!imported.empty() && set.index < stored.index) {
@@ -65,12 +69,35 @@ StringMap items_for_version(const IndexedItems& stored, const IndexedItems& set)
         out[name] = value;
         record[name] = hash_of_value(value);
         if (!entry_or_empty(record, mark_key).starts_with(record[name])) {
-            record.erase(mark_key);
+            supersede_user_value(record, name);
         }
         copy_sources(set_record, name, record);
     }
     out[compose::kImportedItems] = write_import_record(record);
     return out;
+}
+
+std::string record_with_user_values(
+    const std::string& record, const StringMap& values, std::int64_t job_index
+) {
+    StringMap entries = read_import_record({{compose::kImportedItems, record}});
+    bool is_changed = false;
+    for (const auto& [name, value] : values) {
+        const std::string imported = entry_or_empty(entries, name);
+        const std::string hash = hash_of_value(value);
+        const bool is_overriding =
+            hash != imported && entry_or_empty(entries, name + kSetByUser).starts_with(hash);
+        if (!imported.empty() && !is_overriding) {
+            entries[name + kSetByUser] = fmt::format("{}.{}", hash, job_index);
+            is_changed = true;
+        }
+    }
+    return is_changed ? write_import_record(entries) : record;
+}
+
+bool has_user_value(const StringMap& stored, const std::string& name) {
+    return stored.contains(name) && last_user_change(read_import_record(stored), name)
+                                        .starts_with(hash_of_value(stored.at(name)));
 }
 
 std::vector<std::string> differing_items(const StringMap& one, const StringMap& other) {
@@ -97,7 +124,8 @@ StringMap items_before_release(const ValuePlan& plan) {
     for (const std::string& name : plan.stored) {
         record.erase(name);
         if (earlier.contains(name)) {
-            record[name] = earlier.at(name);
+            // The value counts as imported, or it would override the new version's.
+            record[name] = out.contains(name) ? hash_of_value(out.at(name)) : earlier.at(name);
         }
         copy_sources(earlier, name, record);
     }

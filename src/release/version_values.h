@@ -3,7 +3,8 @@
 //
 // The invariant: a task of version V reads an item of nomad/jobs/JOB as `var set` or `var unset`
 // has left it, if one of them changed it, and otherwise as `deploy` imported it for V. Nothing that
-// happens to another version changes that.
+// happens to another version changes that, with one exception: if an import has replaced the value
+// from `var set`, the versions from before that `var set` read the item as it is stored.
 //
 // `deploy` registers each version with a value set, which is the whole variable as its import would
 // leave it. The servers show the variable through the set of the version that reads it. What they
@@ -26,6 +27,15 @@ struct IndexedItems {
 
 /// Returns the `stored` variable as a version with the value set `set` reads it.
 StringMap items_for_version(const IndexedItems& stored, const IndexedItems& set);
+
+/// Returns the item compose::kImportedItems after a `var set` of `values`, which then apply to all
+/// versions, even if the current one already has them. `job_index` is the job's JobModifyIndex.
+std::string record_with_user_values(
+    const std::string& record, const StringMap& values, std::int64_t job_index
+);
+
+/// Returns true if the item has the value that `var set` gave it last.
+bool has_user_value(const StringMap& stored, const std::string& name);
 
 /// Returns the names whose values differ, or that only one side has. The record is left out.
 std::vector<std::string> differing_items(const StringMap& one, const StringMap& other);

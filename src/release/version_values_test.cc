@@ -1,11 +1,13 @@
 #include "release/version_values.h"
 
 #include "base/rng.h"
+#include "compose/env_secrets.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <optional>
+#include <set>
 
 namespace nl::release {
 namespace {
@@ -46,6 +48,15 @@ public:
         }
         stored_ = {items, ++index_};
         by_user_[name] = value;
+    }
+    /// As the command does it, whereas var_set() writes like the web interface.
+    void var_set_with_mark(const std::string& name, const std::string& value) {
+        StringMap items = shown();
+        items[name] = value;
+        const auto job_index = static_cast<std::int64_t>(versions_.back().set.index);
+        items[compose::kImportedItems] =
+            record_with_user_values(items[compose::kImportedItems], {{name, value}}, job_index);
+        stored_ = {items, ++index_};
     }
 
     std::optional<std::string> read(std::size_t version, const std::string& name) const {
@@ -111,6 +122,79 @@ TEST(VersionValues, ARotatedPasswordSurvivesItsAdoptionAndThenFollowsTheProject)
         ASSERT_TRUE(job.deploy({{"KEY", "next"}}, true));
         EXPECT_EQ(job.read(before, "KEY"), "rotated");
         EXPECT_EQ(job.read(before + 1, "KEY"), "next");
+    }
+}
+
+TEST(VersionValues, AValueThatVarSetHasReplacedNeverReturns) {
+    VersionedJob job(StringMap{{"KEY", "revoked"}});
+    job.var_set("KEY", "b");
+    ASSERT_TRUE(job.deploy({{"KEY", "b"}}, false));
+    for (const char* value : {"c", "d"}) {
+        ASSERT_TRUE(job.deploy({{"KEY", value}}, true));
+        job.write_back();
+        EXPECT_EQ(job.read(0, "KEY"), value);
+    }
+    EXPECT_EQ(job.read(1, "KEY"), "c") << "later versions have their own values";
+    job.var_set("KEY", "b");
+    ASSERT_TRUE(job.deploy({{"KEY", "b"}}, false));
+    EXPECT_EQ(job.read(1, "KEY"), "b");
+}
+
+TEST(VersionValues, VarSetOfTheCurrentValueAppliesToAllVersions) {
+    VersionedJob job(StringMap{{"KEY", "a"}});
+    ASSERT_TRUE(job.deploy({{"KEY", "b"}}, true));
+    job.var_set_with_mark("KEY", "b");
+    EXPECT_EQ(job.read(0, "KEY"), "b");
+    const StringMap once = job.shown();
+    job.var_set_with_mark("KEY", "b");
+    EXPECT_EQ(job.shown(), once);
+    ASSERT_TRUE(job.deploy({{"KEY", "c"}}, true));
+    EXPECT_EQ(job.read(2, "KEY"), "c");
+}
+
+TEST(VersionValues, VarSetThatUndoesARollbackIsNoConflict) {
+    VersionedJob job(StringMap{{"KEY", "a"}});
+    ASSERT_TRUE(job.deploy({{"KEY", "b"}}, true));
+    job.write_back();
+    job.return_to(0);
+    job.write_back();
+    job.var_set_with_mark("KEY", "other");
+    EXPECT_FALSE(job.deploy({{"KEY", "c"}}, true));
+    job.var_set_with_mark("KEY", "b");
+    ASSERT_TRUE(job.deploy({{"KEY", "c"}}, true));
+    EXPECT_EQ(job.read(0, "KEY"), "b");
+    EXPECT_EQ(job.read(2, "KEY"), "c");
+}
+
+/// Mixes every way to change one item, with few values so that they recur.
+TEST(VersionValues, TheLastChangeWinsAndNoVersionReadsAValueFromBeforeVarSet) {
+    for (std::uint64_t seed = 0; seed < 300 && !HasFailure(); ++seed) {
+        SCOPED_TRACE(seed);
+        Rng rng(seed);
+        VersionedJob job(StringMap{{"KEY", "0"}});
+        std::set<std::string> allowed{"0"};
+        for (int step = 0; step < 20; ++step) {
+            const std::string value = std::to_string(rng.below(4));
+            const std::uint64_t choice = rng.below(6);
+            if (choice < 3) {
+                const auto plan =
+                    plan_values("shop", job.shown(), {.items = {{"KEY", value}}}, false);
+                if (job.deploy({{"KEY", value}}, choice != 0) && choice != 0) {
+                    ASSERT_EQ(job.shown().at("KEY"), plan->after.at("KEY"));
+                    allowed.insert(plan->after.at("KEY"));
+                }
+            } else if (choice == 3) {
+                job.return_to(rng.below(job.version_count()));
+            } else if (choice == 4) {
+                job.write_back();
+            } else {
+                job.var_set_with_mark("KEY", value);
+                allowed = {value};
+            }
+            for (std::size_t version = 0; version < job.version_count(); ++version) {
+                ASSERT_TRUE(allowed.contains(job.read(version, "KEY").value_or("")));
+            }
+        }
     }
 }
 

@@ -97,7 +97,14 @@ Result<state::VariableRow> seal_value_set(
 }  // namespace
 
 void inherit_value_set(model::Job& job, const model::Job* old, const Context& context) {
-    if (!can_have_value_set(job, context) || server::value_set_of(context.state, job) != nullptr) {
+    if (!can_have_value_set(job, context)) {
+        return;
+    }
+    if (server::value_set_of(context.state, job) != nullptr) {
+        // A saved copy of an earlier version must not bring back its secrets.
+        if (old != nullptr) {
+            copy_value_set(old, job, context);
+        }
         return;
     }
     // The `deploy` of earlier releases writes its values to the variable, and marks their readers.

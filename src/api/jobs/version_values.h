@@ -6,7 +6,7 @@
 
 namespace nl::api {
 
-/// Makes a job that names no set of its own keep that of the `old` version, which may be null.
+/// Makes a job keep the set of the `old` version, which may be null, even if it names another one.
 void inherit_value_set(model::Job& job, const model::Job* old, const Context& context);
 
 /// Makes `job` name a set with `values`, and returns the set if it is new. Does nothing if there

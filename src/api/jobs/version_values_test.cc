@@ -77,6 +77,14 @@ TEST(VersionValues, OnlyARollbackRestoresThem) {
     EXPECT_EQ(rig.key(), "first");
 }
 
+TEST(VersionValues, ASavedCopyOfAnEarlierVersionKeepsTheCurrentOnes) {
+    ValuesRig rig;
+    const std::string saved = rig.ask("GET", "/v1/job/web").body;
+    ASSERT_EQ(rig.deploy("second", 2).status, 200);
+    ASSERT_EQ(rig.ask("PUT", "/v1/jobs", "{\"Job\":" + saved + "}").status, 200);
+    EXPECT_EQ(rig.key(), "second");
+}
+
 TEST(VersionValues, AreDeletedWithTheirVersions) {
     ValuesRig rig;
     for (int i = 2; i < 12; ++i) {

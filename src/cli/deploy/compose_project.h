@@ -29,6 +29,9 @@ struct ProjectInputs {
 /// A token that may not read variables gets none.
 Result<ProjectInputs> read_stored_inputs(Api& api, const std::string& job);
 
+/// The `meta` key of a preview that has ComposeProject::preview_flags.
+inline constexpr const char* kPreviewFlags = "preview_flags";
+
 struct ComposeProject {
     compose::Import result{};
     /// The job that the project is deployed as, and its registered version or null.
@@ -46,7 +49,12 @@ struct ComposeProject {
     std::string missing_input{};
     /// True if a deployed project has started to name Docker's resolver, which its groups lack.
     bool lacks_docker_resolver{};
+    /// The -f, -profile and -env-file that this preview was given, now or earlier; empty if none.
+    std::string preview_flags{};
 };
+
+/// Returns the value of -preview, or else the current git branch; empty if there is none.
+std::string preview_name(const Context& context, const std::string& directory);
 
 /// In one group, the replicas of a service are the tasks SERVICE-1, SERVICE-2 and so on. `project`
 /// may be null.

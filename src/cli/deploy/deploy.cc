@@ -26,6 +26,7 @@
 #include "detect/generated_file.h"
 #include "detect/label.h"
 #include "release/environments.h"
+#include "release/version_values.h"
 
 #include <algorithm>
 
@@ -180,6 +181,15 @@ private:
         }
     }
 
+    /// Returns false if the previous version would read the new values from the variable, because
+    /// it has no value set, or may be older than the `var set` whose value they replace.
+    bool keeps_own_values() const {
+        const auto is_from_user = [this](const std::string& name) {
+            return release::has_user_value(values_.before, name);
+        };
+        return has_value_set(before_) && std::ranges::none_of(values_.replaced, is_from_user);
+    }
+
     /// Keeps or undoes the imported values, and returns the exit code.
     int finish(const Result<void>& deployed, VersionSubmitter& submitter) {
         const bool may_continue =
@@ -194,8 +204,7 @@ private:
             store_project_inputs(context_, api_, *project());
         }
         if (deployed) {
-            // Without a value set, a version that still runs would read the new values.
-            if (values_.is_staged && (!context_.on("detach") || has_value_set(before_))) {
+            if (values_.is_staged && (!context_.on("detach") || keeps_own_values())) {
                 settle_values(api_, id_);
             }
             return 0;
@@ -309,10 +318,7 @@ private:
         if (!is_preview()) {
             return name_;
         }
-        std::string branch = context_.text("preview");
-        if (branch.empty()) {
-            branch = git_output(directory_, {"symbolic-ref", "--short", "HEAD"});
-        }
+        const std::string branch = preview_name(context_, directory_);
         if (detect::as_label(branch).empty()) {
             return failure(
                 "cannot name the preview because there is no current git branch; use -preview=NAME"
@@ -338,13 +344,40 @@ private:
             before_.is_null() ? fmt::format("There is no preview {}.", id_)
                               : fmt::format("Stopped the preview {}.", id_)
         );
+        if (before_.is_null() && source_.is_new_file() && !context_.flags().given("name")) {
+            NL_TRY_VOID(warn_of_previews_with_other_names());
+        }
         return 0;
+    }
+
+    /// Without a job file, nothing shows which of them is this project's, so none is stopped.
+    Result<void> warn_of_previews_with_other_names() {
+        const std::string branch = preview_name(context_, directory_);
+        NL_TRY(const Value jobs, api_.find_if_allowed({"jobs"}, {{"meta", "true"}}));
+        for (const Doc job : Doc(jobs).list()) {
+            const std::string original = job["Meta"][kPreviewOf].text();
+            if (!original.empty() && !job["Stop"].flag() &&
+                job["ID"].text() == preview_id(original, branch)) {
+                context_.ui().warn(fmt::format(
+                    "The preview {} still runs. If it is this project's, repeat the command with "
+                    "-name {}.",
+                    job["ID"].text(),
+                    original
+                ));
+            }
+        }
+        return {};
     }
 
     /// Converts the job to a preview if -preview is set.
     Result<Value> as_deployed(Value job) {
         if (!is_preview()) {
             return job;
+        }
+        const std::string flags = project() != nullptr ? project()->preview_flags
+                                                       : Doc(before_)["Meta"][kPreviewFlags].text();
+        if (!flags.empty()) {
+            member_object(job, "Meta")[kPreviewFlags] = flags;
         }
         NL_TRY(const std::string domain, publishing_domain(api_));
         return preview_job(std::move(job), id_, domain, context_.flags().duration("ttl"));

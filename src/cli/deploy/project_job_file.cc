@@ -17,8 +17,68 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
 
 namespace nl::cli {
+namespace {
+
+/// Returns the tasks that may write to each volume.
+Map<std::set<std::string>> writers_of_volumes(Doc job) {
+    Map<std::set<std::string>> out;
+    for (const Doc group : job["TaskGroups"].list()) {
+        for (const Doc task : group["Tasks"].list()) {
+            for (const Doc mount : task["VolumeMounts"].list()) {
+                const Doc volume = group["Volumes"][mount["Volume"].text()];
+                if (!mount["ReadOnly"].flag() && !volume["ReadOnly"].flag()) {
+                    out[volume["Source"].text()].insert(task["Name"].text());
+                }
+            }
+            for (const Doc mount : task["Config"]["mount"].list()) {
+                if (!mount["readonly"].flag() && !mount["source"].text().empty()) {
+                    out[mount["source"].text()].insert(task["Name"].text());
+                }
+            }
+        }
+    }
+    return out;
+}
+
+/// A renamed service is merged as a new one, and -keep-edits keeps the old one if it was edited.
+/// Two databases on one volume would corrupt it.
+Result<void> check_no_second_writer(
+    const std::string& file, Doc edited, Doc merged, const JobFileMerge& merge
+) {
+    if (!merge.project) {
+        return {};
+    }
+    const std::string conflicts = join(merge.result.conflicts, "\n");
+    const auto is_leftover = [&](const std::string& task) {
+        const std::string block = fmt::format("task \"{}\"", task);
+        return conflicts.contains(block) && !merge.project->result.job.contains(block);
+    };
+    Map<std::set<std::string>> earlier = writers_of_volumes(edited);
+    for (const auto& [volume, writers] : writers_of_volumes(merged)) {
+        const std::set<std::string>& known = earlier[volume];
+        const auto leftover = std::ranges::find_if(writers, is_leftover);
+        const auto added = std::ranges::find_if(writers, [&known](const std::string& task) {
+            return !known.contains(task);
+        });
+        if (leftover != writers.end() && added != writers.end()) {
+            return failure(
+                "-keep-edits would keep {0}, which the project no longer has, and both {0} and {1} "
+                "would write to the volume {2}, so nothing was changed. Delete {0} from {3}, "
+                "deploy, and then repeat your edits for {1}",
+                *leftover,
+                *added,
+                volume,
+                file
+            );
+        }
+    }
+    return {};
+}
+
+}  // namespace
 
 ProjectJobFile::ProjectJobFile(Context& context, Api& api, std::string directory)
     : context_(context),
@@ -80,10 +140,12 @@ Result<void> ProjectJobFile::merge_project(Doc draft, const Result<void>& proble
         return {};
     }
     existing_.text = merge.result.text;
-    if (const auto parsed = parse_draft(); !parsed) {
+    const Result<Value> parsed = parse_draft();
+    if (!parsed) {
         existing_.text = merge.original;
         return problem;
     }
+    NL_TRY_VOID(check_no_second_writer(existing_.name, draft, *parsed, merge));
     edited_ = merge.project;
     merge_ = std::move(merge);
     return {};

@@ -1,7 +1,9 @@
 #include "cli/var/compose_items.h"
 
 #include "compose/env_secrets.h"
+#include "model/version_values.h"
 #include "release/values.h"
+#include "release/version_values.h"
 
 #include <fmt/ranges.h>
 
@@ -31,6 +33,15 @@ Result<std::string> adopt_unread_items(
         }
     }
     record->second = release::import_record_without(Doc(record->second).text(), unread);
+    if (!Doc(job)["Meta"][model::kValueSetMeta].is_null()) {
+        StringMap values;
+        for (const auto& [name, value] : wanted) {
+            values[name] = Doc(value).text();
+        }
+        record->second = release::record_with_user_values(
+            Doc(record->second).text(), values, Doc(job)["JobModifyIndex"].integer()
+        );
+    }
     bool is_passed_on = false;
     std::set<std::string> waiting;
     for (const Doc group : Doc(job)["TaskGroups"].list()) {
@@ -52,6 +63,20 @@ Result<std::string> adopt_unread_items(
                      "To pass {} to the services that expect it, deploy the project again.",
                      fmt::join(names, ", ")
                  );
+}
+
+bool has_same_values(const Value::Map& items, const Value::Map& before) {
+    const auto texts = [](const Value::Map& map) {
+        StringMap out;
+        for (const auto& [name, value] : map) {
+            out[name] = Doc(value).text();
+        }
+        return out;
+    };
+    const StringMap now = texts(items);
+    const StringMap then = texts(before);
+    return release::differing_items(now, then).empty() &&
+           release::added_items(now) == release::added_items(then);
 }
 
 void warn_of_outdated_items(

@@ -351,6 +351,15 @@ Result<int> change_items(
             {{"cas", fmt::format("{}", Doc(current)["ModifyIndex"].integer())}},
             Value::Map{{"Path", path}, {"Items", items}}
         );
+        if (written && has_same_values(items, Doc(current)["Items"].map())) {
+            context.line("Variable \"{}\" is unchanged, and the values now apply to all versions", path);
+            warn_of_outdated_items(context, path, items);
+            return follow_variable_change(
+                context,
+                api,
+                describe_item_change(context, path, current, Doc(current)["Items"].map(), current)
+            );
+        }
         if (written) {
             context.line(
                 "{} variable \"{}\" with modify index {}",

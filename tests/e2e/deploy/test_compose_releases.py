@@ -188,7 +188,7 @@ def test_a_value_that_both_sides_changed_is_refused(project):
     edit(project.directory / ".env", "dev", "rotated")
     project.deploy()
     assert "The values of MODE" in project.cli("job", "rollback", project.job).stderr
-    assert project.inside("worker", "echo $KEY $MODE") == "rotated two\n"
+    assert project.inside("worker", "echo $KEY $MODE") == "rotated one\n"
 
 
 @pytest.mark.parametrize(("commit", "flags"), [

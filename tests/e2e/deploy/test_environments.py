@@ -200,6 +200,61 @@ def test_a_rollback_returns_to_the_values_of_its_version(project):
     assert not project.value_sets()
 
 
+def test_a_value_that_var_set_has_replaced_never_returns(project):
+    variable = f"nomad/jobs/{project.job}"
+
+    def deploy(value, *flags):
+        project.write({".env": f"TAG=1\nVALUE={value}\n"})
+        project.run("deploy", *flags)
+
+    def value_after_return_to(version):
+        project.api(f"/v1/job/{project.job}/revert", "PUT", {"JobID": project.job, "JobVersion": version, "RestoreValues": True})
+        return project.api(f"/v1/var/{variable}")["Items"]["VALUE"]
+    project.write({".env": "TAG=1\n"}, web=WEB)
+    deploy("revoked", "-detach")
+    deploy("b", "-detach")
+    assert "all versions" in project.run("var", "set", "-detach", variable, "VALUE=b")
+    assert value_after_return_to(0) == "b"
+    deploy("c", "-detach")
+    assert project.api(f"/v1/var/{variable}")["Items"]["VALUE"] == "c"
+    assert value_after_return_to(0) == "b"
+
+
+def test_a_renamed_service_does_not_share_its_volume_with_its_edited_predecessor(project):
+    database = {"image": "local/app:1", "volumes": ["rows:/rows"]}
+    project.write({".env": "TAG=1\n"}, {"rows": {}}, web=WEB, db=database)
+    text = project.host.deploy(project.directory, "-output").stdout
+    edited = text.replace('task "db" {\n', 'task "db" {\n      leader = false\n')
+    project.file().write_text(edited)
+    project.write({}, {"rows": {}}, web=WEB, pg=database)
+    assert "both db and pg would write" in project.run("deploy", "-detach", "-keep-edits", code=1)
+    assert project.file().read_text() == edited and not project.jobs()
+    project.file().write_text(re.sub(r'(?ms)^  group "db" \{$.*?^  \}\n|^    task "db" \{$.*?^    \}\n', "", edited))
+    project.run("deploy", "-detach")
+    assert {task["Name"] for group in project.api(f"/v1/job/{project.job}")["TaskGroups"] for task in group["Tasks"]} == {"web", "pg"}
+
+
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_a_preview_keeps_its_env_file(project, is_edited):
+    project.write({".env": "VALUE=live\n", "test.env": "VALUE=test\n"}, web={"image": "local/app:1", "ports": ["8080"], "environment": {"VALUE": "${VALUE}"}})
+    if is_edited:
+        project.generate_quick_file()
+
+    def value_of_preview(*flags):
+        project.run("deploy", "-detach", "-preview=try", *flags)
+        return project.api(f"/v1/var/nomad/jobs/{project.job}-try")["Items"]["VALUE"]
+    assert [value_of_preview("-env-file", "test.env"), value_of_preview(), value_of_preview()] == ["test"] * 3
+    assert value_of_preview("-env-file", ".env") == "live"
+
+
+def test_stopping_a_preview_without_its_name_says_that_it_still_runs(project):
+    project.write({".env": "TAG=1\n"}, web=WEB)
+    name = project.job + "site"
+    project.run("deploy", "-detach", "-preview=try", "-name", name)
+    assert f"-name {name}" in project.run("deploy", "-preview=try", "-ttl", "0")
+    assert "Stopped" in project.run("deploy", "-preview=try", "-ttl", "0", "-name", name)
+
+
 def test_production_gets_the_images_of_staging(project):
     dockerfile = "FROM local/app:1\nARG MODE\nCOPY index.html /www/\n"
     web = {"build": {"context": ".", "args": {"MODE": "${MODE}"}}, "ports": ["8080"]}
