@@ -258,7 +258,7 @@ def test_a_lost_volume_is_restored_under_its_id_and_its_old_copy_is_kept(tmp_pat
 
 
 @needs_exec
-def test_a_restored_volume_replaces_a_deleted_one_with_its_schedule(cluster):
+def test_a_restored_volume_replaces_a_deleted_one_with_its_schedule(cluster, tmp_path):
     server, source, target = start_job(cluster)
     server.api().put("/v1/operator/store", {"Kind": "volume", "Volume": "shared"})
     until("a schedule", lambda: server.cli("volume", "backup", "-schedule", "0 3 * * *", "data", check=False).returncode == 0)
@@ -266,7 +266,11 @@ def test_a_restored_volume_replaces_a_deleted_one_with_its_schedule(cluster):
     server.cli("volume", "delete", "-type", "host", "-force", volume(server, "data")["ID"])
     assert not [job for job in server.api().get("/v1/jobs?prefix=backup.") if job["Periodic"]]
 
-    failed = shell(server, f"nomad-lite volume restore -create -backup 00000000 -node {source.name} data", fails=True)
+    assert "was deleted again" in shell(server, f"nomad-lite volume restore -create -backup 00000000 -node {source.name} data", fails=True)
+    packs = tmp_path / "shared/_backups/default/host/data/data"
+    hidden = packs.rename(tmp_path / "hidden")
+    failed = shell(server, f"nomad-lite volume restore -create -node {source.name} data", fails=True)
+    hidden.rename(packs)
     assert "No job uses the new volume" in failed and volume(server, "data")["State"] == "restoring"
     server.cli("job", "run", "-detach", "-", input=JOB)
     server.api().wait("the job to wait", "/v1/job/db/evaluations", lambda evals: any(one["Status"] == "blocked" for one in evals), TIMEOUT)
