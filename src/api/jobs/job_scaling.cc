@@ -4,6 +4,7 @@
 #include "api/handling/params.h"
 #include "api/handling/sentinel_admission.h"
 #include "api/jobs/job_handlers.h"
+#include "api/jobs/pinned_images.h"
 #include "api/status.h"
 #include "model/answers/job_answers.h"
 #include "model/runs/submission.h"
@@ -224,7 +225,17 @@ Outcome scale_job(
 }  // namespace
 
 Outcome scale(const Request& request, const PathValues& path, const Context& context) {
-    return scale_job(request, path, context, kConflictAttemptsMax);
+    const auto scales = [request, path](const Context& now) {
+        return scale_job(request, path, now, kConflictAttemptsMax);
+    };
+    NL_TRY(const auto& body, read_body<ScaleRequest>(request));
+    const auto job = context.state.job(namespace_of(request), path[0]);
+    const auto grows = [&](const model::TaskGroup& group) {
+        return group.name == body.target.group && body.count.value_or(0) > group.count;
+    };
+    return job != nullptr && std::ranges::any_of(job->task_groups, grows)
+               ? check_images_for_more_instances(*job, body.target.group, context, scales)
+               : scales(context);
 }
 
 }  // namespace nl::api

@@ -11,6 +11,7 @@
 #include "api/jobs/job_batch.h"
 #include "api/jobs/job_handlers.h"
 #include "api/jobs/job_intake.h"
+#include "api/jobs/pinned_images.h"
 #include "api/jobs/region_jobs.h"
 #include "api/jobs/submitter_jobs.h"
 #include "api/jobs/version_values.h"
@@ -192,7 +193,8 @@ Outcome register_with_volumes(
     const PathValues& path,
     const Context& context,
     int decisions,
-    const std::string& volume_warning
+    const std::string& volume_warning,
+    bool has_checked_images
 ) {
     // What is left of a tag's path that names no version; no job's path ends so.
     if (!path.values.empty() && path[0].ends_with("/tag")) {
@@ -267,12 +269,23 @@ Outcome register_with_volumes(
     }
     NL_TRY(command.values, attach_value_set(job, old.get(), body.values, context));
     NL_TRY(const auto& admitted, admit_job(job, old.get(), body.policy_override, context));
+    if (old != nullptr && old->stop && !has_checked_images &&
+        !pinned_images_of(context, *old).empty()) {
+        return check_images_for_start(
+            job,
+            *old,
+            context,
+            [request, path, decisions](const Context& now) {
+                return register_with_volumes(request, path, now, decisions, "", true);
+            }
+        );
+    }
     if (volume_warning.empty() && has_missing_volumes(job, context)) {
         return create_missing_volume(
             job,
             context,
             [request, path, decisions](const Context& now, const std::string& warning) {
-                return register_with_volumes(request, path, now, decisions, warning);
+                return register_with_volumes(request, path, now, decisions, warning, true);
             }
         );
     }
@@ -330,7 +343,7 @@ Outcome register_with_volumes(
 Outcome register_once(
     const Request& request, const PathValues& path, const Context& context, int decisions
 ) {
-    return register_with_volumes(request, path, context, decisions, "");
+    return register_with_volumes(request, path, context, decisions, "", false);
 }
 
 Outcome register_job(const Request& request, const PathValues& path, const Context& context) {
@@ -644,7 +657,17 @@ Outcome revert_job(
 }
 
 Outcome revert(const Request& request, const PathValues& path, const Context& context) {
-    return revert_job(request, path, context, kConflictAttemptsMax);
+    const auto reverts = [request, path](const Context& now) {
+        return revert_job(request, path, now, kConflictAttemptsMax);
+    };
+    NL_TRY(const auto& body, version_request(request, path));
+    const std::string ns = namespace_of(request);
+    const auto current = context.state.job(ns, body.job_id);
+    const auto wanted =
+        context.state.job_version(ns, body.job_id, static_cast<std::uint64_t>(body.job_version));
+    return current != nullptr && wanted != nullptr
+               ? check_images_for_revert(*wanted, *current, context, reverts)
+               : reverts(context);
 }
 
 Outcome stable(const Request& request, const PathValues& path, const Context& context) {

@@ -34,13 +34,15 @@ struct PendingEngine {
 struct EngineRound {
     std::vector<PendingEngine> engines;
     AfterEngineQuery next;
+    std::function<bool(const Value::List&)> is_enough;
 };
 
 // NOLINTNEXTLINE(misc-no-recursion): each step resumes the request, at most kQueriedNodesMax times.
 Outcome ask_next_engine(
     const Context& context, const std::shared_ptr<const EngineRound>& round, Value::List answers
 ) {
-    if (answers.size() == round->engines.size()) {
+    if (answers.size() == round->engines.size() ||
+        (round->is_enough && round->is_enough(answers))) {
         return round->next(context, answers);
     }
     const PendingEngine& engine = round->engines.at(answers.size());
@@ -213,7 +215,8 @@ Outcome query_engines(
     const std::string& namespace_,
     const std::string& job,
     Value::Map query,
-    AfterEngineQuery next
+    AfterEngineQuery next,
+    std::function<bool(const Value::List& answers)> is_enough
 ) {
     std::set<std::string> preferred;
     Value::List allocations;
@@ -243,7 +246,7 @@ Outcome query_engines(
         return preferred.contains(node->id.str());
     });
     nodes.resize(std::min(nodes.size(), kQueriedNodesMax));
-    EngineRound round{{}, std::move(next)};
+    EngineRound round{{}, std::move(next), std::move(is_enough)};
     for (const model::Node* node : nodes) {
         round.engines.push_back(
             {node->id,

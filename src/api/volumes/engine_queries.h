@@ -23,13 +23,14 @@ Value::List needed_images(const Context& context);
 Value::List pinned_images_of(const Context& context, const model::Job& job);
 
 /// Adds the job's name and allocations to `query`, and asks the ready nodes that support it. In a
-/// large cluster, it asks only the first few.
+/// large cluster, it asks only the first few. It asks no more once `is_enough` accepts the answers.
 Outcome query_engines(
     const Context& context,
     const std::string& namespace_,
     const std::string& job,
     Value::Map query,
-    AfterEngineQuery next
+    AfterEngineQuery next,
+    std::function<bool(const Value::List& answers)> is_enough = {}
 );
 
 }  // namespace nl::api
