@@ -23,6 +23,7 @@ constexpr Duration kSlowStartPeriod = seconds(60);
 /// How long a step may take to start, or to use up its restarts, once the services are healthy.
 constexpr Duration kLastStepsAwaitedFor = minutes(5);
 constexpr Duration kOutageNamedAfter = seconds(5);
+constexpr Duration kWaitExplainedAfter = seconds(25);
 constexpr Duration kRecoversWithin = minutes(1);
 constexpr Duration kStaysUpFor = seconds(7);
 
@@ -139,7 +140,45 @@ DeploymentOutcome DeploymentJudge::decide(const DeploymentView& view) {
         std::ranges::count(view.allocs, Allocation::Status::Pending, &Allocation::status) == 0) {
         return {succeeded(), Cause::Started};
     }
+    note_long_wait(view);
     return {waiting()};
+}
+
+void DeploymentJudge::note_long_wait(const DeploymentView& view) {
+    if (elapsed_ - last_note_at_ < kWaitExplainedAfter) {
+        return;
+    }
+    const auto awaited = std::ranges::find_if(view.allocs, [](const Allocation& alloc) {
+        return alloc.is_live() && alloc.is_healthy != true;
+    });
+    if (awaited != view.allocs.end()) {
+        note_once(
+            fmt::format("Still waiting for {}: {}.", awaited->group, awaited_by(view, *awaited))
+        );
+    } else {
+        note_once("Still waiting for the next instance. More: nomad-lite explain " + version_.job);
+    }
+}
+
+std::string DeploymentJudge::awaited_by(const DeploymentView& view, const Allocation& alloc) const {
+    const auto rule = view.health.find(alloc.group);
+    const std::string time =
+        to_string((rule == view.health.end() ? HealthRule{} : rule->second).min_healthy_time);
+    if (const auto failure = check_failures_.find(alloc.id); failure != check_failures_.end()) {
+        return fmt::format("its checks must pass for {} in a row, but {}", time, failure->second);
+    }
+    for (const Task& task : alloc.tasks) {
+        if (task.state == Task::State::Pending && !task.events.empty()) {
+            return fmt::format(
+                "task {} does not run yet ({})", task.name, end_of_message(task.events.back().text)
+            );
+        }
+    }
+    if (!alloc.runs()) {
+        return "its node has not started it yet";
+    }
+    return rule == view.health.end() ? "it has not finished yet"
+                                     : fmt::format("it must stay healthy for {}", time);
 }
 
 DeploymentOutcome DeploymentJudge::decide_last_steps(
@@ -318,6 +357,7 @@ DeploymentJudge::Problem DeploymentJudge::problem_of_check(
         code == 0
             ? fmt::format("the health check of {} is failing: {}", check.service, check.output)
             : fmt::format("the health check of {} returned status {}", check.service, code);
+    check_failures_[alloc.id] = message;
     // A 5xx status or no response may only mean that the program is still starting.
     const bool is_wrong_path = code >= 300 && code < 500;
     const bool is_broken = has_lasted(timer + "broken", code == 500, kSlowStartPeriod);
@@ -367,6 +407,7 @@ bool DeploymentJudge::note_once(const std::string& line) {
     const bool is_new = noted_.insert(line.substr(0, line.find_first_of("(:"))).second;
     if (is_new) {
         notes_.push_back({.text = line});
+        last_note_at_ = elapsed_;
     }
     return is_new;
 }

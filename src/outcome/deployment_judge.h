@@ -97,6 +97,9 @@ private:
     Problem problem_of_exits(const Allocation& alloc, bool is_lost);
     Problem problem_of_check(const Allocation& alloc, const FailingCheck& check, bool is_lost);
     void note_outages(const DeploymentView& view);
+    /// Says what the version waits for, if nothing has been said for a while.
+    void note_long_wait(const DeploymentView& view);
+    std::string awaited_by(const DeploymentView& view, const Allocation& alloc) const;
     bool has_lasted(const std::string& what, bool holds, Duration time);
     bool note_once(const std::string& line);
     void show_log(const Allocation& alloc, const Task& task);
@@ -104,7 +107,10 @@ private:
 
     JudgedVersion version_;
     Duration elapsed_;
+    Duration last_note_at_;
     Map<Duration> since_;
+    /// The last failure of each allocation's checks.
+    StringMap check_failures_;
     std::set<std::string> noted_;
     /// The allocations whose checks failed when they were last read.
     std::set<std::string> failing_;

@@ -6,8 +6,8 @@
 #include "api/routes.h"
 #include "api/status.h"
 #include "base/bytes.h"
+#include "sched/reconcile/serving.h"
 #include "state/commands/records.h"
-#include "state/queries/unreachable_allocs.h"
 #include "wire/json.h"
 
 #include <charconv>
@@ -115,14 +115,13 @@ Outcome get_service(const Request& request, const PathValues& path, const Contex
             if (healthy) {
                 std::erase_if(rows, [&](const auto* row) {
                     const auto alloc = c.state.alloc(row->alloc_id);
-                    if (!alloc || alloc->job().type != "system") {
-                        return row->unhealthy;
+                    if (alloc && alloc->job().type == "system") {
+                        nodes.push_back(state::watch_row(TableId::Nodes, alloc->node_id()));
+                        if (const model::Node* node = c.state.node(alloc->node_id())) {
+                            node_index = std::max(node_index, node->modify_index);
+                        }
                     }
-                    nodes.push_back(state::watch_row(TableId::Nodes, alloc->node_id()));
-                    if (const model::Node* node = c.state.node(alloc->node_id())) {
-                        node_index = std::max(node_index, node->modify_index);
-                    }
-                    return row->unhealthy || state::is_unreachable_system_alloc(c.state, *alloc);
+                    return !sched::takes_requests(c.state, *row);
                 });
             }
             ReadOptions given = options;

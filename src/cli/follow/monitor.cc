@@ -2,6 +2,7 @@
 
 #include "cli/follow/failure.h"
 #include "cli/follow/job_outage.h"
+#include "cli/follow/poststart.h"
 #include "cli/job/release_content.h"
 #include "cli/output/tables.h"
 #include "cli/output/verdict_view.h"
@@ -410,6 +411,9 @@ private:
 
     Result<int> finish(Doc deployment, const std::string& status) {
         if (status == "successful") {
+            const Value allocs =
+                api_.get_for_display({"deployment", "allocations", deployment["ID"].text()});
+            warn_of_failing_poststart_tasks(context_, api_, deployment["JobID"].text(), allocs);
             return 0;
         }
         if (status == "blocked") {

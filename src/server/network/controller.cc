@@ -5,6 +5,7 @@
 #include "overlay/jobs.h"
 #include "overlay/links.h"
 #include "overlay/selector.h"
+#include "sched/reconcile/serving.h"
 #include "server/network/attachment.h"
 #include "server/network/derive.h"
 #include "server/network/last_instances.h"
@@ -90,6 +91,11 @@ void NetworkController::state_changed(
         for (const state::NodeChange& change : one.nodes) {
             dirty_.insert(overlay::key_of<overlay::Node>(change.id.str()));
             may_need_attachment_ = may_need_attachment_ || change.capacity_changed;
+            if (change.before != change.after) {
+                for (const model::ServiceRegistration& row : snapshot.services_of_node(change.id)) {
+                    dirty_.insert(instance_key(row.namespace_, row.id));
+                }
+            }
         }
         for (const state::AllocChange& change : one.allocs) {
             if (const auto alloc = snapshot.alloc(change.id);
@@ -287,7 +293,10 @@ Bytes NetworkController::refresh_instance(const std::string& key, const state::S
         return {};
     }
     want_service(overlay::service_key(row->namespace_, row->service_name));
-    const auto instance = derive_instance(leases_, *node, *row);
+    auto instance = derive_instance(leases_, *node, *row);
+    if (instance) {
+        instance->healthy = sched::takes_requests(snapshot, *row);
+    }
     return instance ? encode(*instance) : Bytes();
 }
 

@@ -1,10 +1,22 @@
 #include "server/nodes/catalogue_feed.h"
 
 #include "base/check.h"
+#include "sched/reconcile/serving.h"
 
 #include <algorithm>
 
 namespace nl::server {
+namespace {
+
+/// A disconnected node cannot report that its instances no longer take requests.
+model::ServiceRegistration as_catalogued(
+    const state::Snapshot& snapshot, model::ServiceRegistration row
+) {
+    row.unhealthy = !sched::takes_requests(snapshot, row);
+    return row;
+}
+
+}  // namespace
 
 void CatalogueFeed::read_all(const state::Snapshot& snapshot) {
     parts_ = {};
@@ -25,7 +37,7 @@ void CatalogueFeed::look_at(
         part.entries.erase(old);
     }
     if (const model::ServiceRegistration* row = snapshot.service(ns, id)) {
-        const std::uint64_t digest = protocol::catalogue_digest(key, *row);
+        const std::uint64_t digest = protocol::catalogue_digest(key, as_catalogued(snapshot, *row));
         part.digest += digest;
         part.entries.emplace(key, Part::Entry{.namespace_ = ns, .id = id, .digest = digest});
     }
@@ -39,7 +51,7 @@ const Bytes& CatalogueFeed::encoded(std::size_t part, const state::Snapshot& sna
         for (const auto& [key, entry] : of.entries) {
             // The snapshot may be newer than the last effects, so skip deleted instances.
             if (const auto* row = snapshot.service(entry.namespace_, entry.id)) {
-                out.services.push_back(*row);
+                out.services.push_back(as_catalogued(snapshot, *row));
             }
         }
         of.encoded = encode(out);
@@ -92,6 +104,16 @@ void CatalogueFeed::changed(
                 news_.emplace(change.namespace_, change.key);
             }
         }
+        for (const state::NodeChange& change : e.nodes) {
+            if ((change.before == model::NodeStatus::Disconnected) ==
+                (change.after == model::NodeStatus::Disconnected)) {
+                continue;
+            }
+            for (const model::ServiceRegistration& row : snapshot.services_of_node(change.id)) {
+                look_at(row.namespace_, row.id, snapshot);
+                news_.emplace(row.namespace_, row.id);
+            }
+        }
     }
 }
 
@@ -111,7 +133,7 @@ std::optional<protocol::CatalogueUpdate> CatalogueFeed::take_news(
     protocol::CatalogueNews news;
     for (const auto& [ns, id] : std::exchange(news_, {})) {
         if (const auto* row = snapshot.service(ns, id)) {
-            news.changed.push_back(*row);
+            news.changed.push_back(as_catalogued(snapshot, *row));
         } else {
             news.gone.push_back(protocol::catalogue_key(ns, id));
         }

@@ -1,6 +1,7 @@
 #include "server/updates/approvals.h"
 
 #include "model/runs/steps.h"
+#include "sched/reconcile/serving.h"
 #include "sched/reconcile/versions.h"
 #include "server/nodes/node_evals.h"
 #include "state/commands/deployment.h"
@@ -121,12 +122,13 @@ struct HealthyInstances {
             }
             started = runs ? std::max(started, own->second.started_at) : started;
         }
+        if (rule.health_check != "task_states" &&
+            sched::required_checks_of(snapshot, alloc) != sched::RequiredChecks::Pass) {
+            return false;
+        }
         Index changed = alloc.create_index();
         std::size_t registered = 0;
         for (const model::ServiceRegistration& service : snapshot.services_of_alloc(alloc.id())) {
-            if (service.unhealthy && rule.health_check != "task_states") {
-                return false;
-            }
             changed = std::max(changed, service.modify_index);
             ++registered;
         }

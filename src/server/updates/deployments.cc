@@ -3,6 +3,7 @@
 #include "model/allocation/task_event_words.h"
 #include "sched/reconcile/availability.h"
 #include "sched/reconcile/reschedule.h"
+#include "sched/reconcile/serving.h"
 #include "server/nodes/node_evals.h"
 #include "server/updates/rollback.h"
 #include "state/commands/alloc.h"
@@ -37,34 +38,6 @@ constexpr Duration kAvailabilityCountedAfter = seconds(1);
 constexpr std::size_t kWokenTogetherMax = 256;
 
 using Deadline = Deployments::Deadline;
-
-bool has_checks(const model::TaskGroup& group) {
-    const auto any = [](const std::vector<model::Service>& services) {
-        return std::ranges::any_of(services, [](const auto& s) { return !s.checks.empty(); });
-    };
-    return any(group.services) ||
-           std::ranges::any_of(group.tasks, [&](const auto& task) { return any(task.services); });
-}
-
-/// Since when all of the allocation's tasks run; nullopt while one does not.
-std::optional<WallTime> running_since(const state::AllocView& alloc) {
-    if (alloc.client_status() != model::AllocClientStatus::Running) {
-        return std::nullopt;
-    }
-    const auto states = alloc.task_states();
-    WallTime since;
-    for (const model::Task& task : alloc.group().tasks) {
-        if (task.lifecycle && !task.lifecycle->sidecar) {
-            continue;
-        }
-        const auto at = states.find(task.name);
-        if (at == states.end() || at->second.state != "running") {
-            return std::nullopt;
-        }
-        since = std::max(since, at->second.started_at);
-    }
-    return since;
-}
 
 struct Clocks {
     Instant now;
@@ -174,8 +147,7 @@ Look look_at(
             alloc.client_status() == model::AllocClientStatus::Unknown) {
             continue;
         }
-        const bool by_tasks = update.health_check == "task_states" || !has_checks(alloc.group());
-        if (const auto since = by_tasks ? running_since(alloc) : std::nullopt) {
+        if (const auto since = sched::healthy_by_tasks_since(alloc)) {
             const Duration span = update.min_healthy_time + kNodeMaySay;
             const Instant ripe =
                 fix(ripe_before,
