@@ -260,6 +260,7 @@ struct RestartScenario : Observer {
             }
             gate->note_restart(restarted, {});
         }
+        gate->set_time(time_at(0) + elapsed);
         return show(gate->judge({line.name}, allocs, state_of, elapsed).outcome);
     }
 

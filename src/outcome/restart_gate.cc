@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 namespace nl::outcome {
 namespace {
@@ -37,6 +38,14 @@ bool has_standby_taken_over(
     });
 }
 
+WallTime latest_start(const Allocation& alloc) {
+    WallTime out;
+    for (const Task& task : alloc.tasks) {
+        out = task.state == Task::State::Running ? std::max(out, task.started_at) : out;
+    }
+    return out;
+}
+
 }  // namespace
 
 bool RestartGate::protects(const Allocation& alloc) const {
@@ -55,24 +64,44 @@ bool RestartGate::is_instance(const Allocations& allocs, const Allocation& alloc
 void RestartGate::add(const Allocation& alloc, InstanceState state, bool is_unproven) {
     const bool is_broken = state == InstanceState::Crashed || state == InstanceState::Unhealthy;
     instances_[instance_of(job_, alloc)] = {
-        .first_id = alloc.id, .is_suspect = is_broken && is_unproven, .was_broken = is_broken
+        .first_id = alloc.id,
+        .is_suspect = is_broken && is_unproven,
+        .was_broken = is_broken,
+        .is_on_trial = is_broken && is_unproven
     };
 }
 
 void RestartGate::note_restart(const Allocations& batch, const std::set<std::string>& serving_ids) {
     before_restart_.clear();
     first_seen_.clear();
+    const std::set<std::string> tried_before = tried_groups_;
     for (const Allocation& alloc : batch) {
         Instance& instance = instances_[instance_of(job_, alloc)];
         instance.is_restarted = true;
         instance.is_suspect = instance.is_suspect || serving_ids.contains(alloc.id);
+        instance.is_given_up = false;
+        instance.serving_since.reset();
+        if (instance.is_suspect) {
+            instance.is_on_trial = instance.is_on_trial || !tried_before.contains(alloc.group);
+            tried_groups_.insert(alloc.group);
+        }
         before_restart_.emplace(instance_of(job_, alloc), alloc);
+    }
+}
+
+void RestartGate::note_node_result(const Allocation& alloc, bool has_succeeded) {
+    Instance& instance = instances_[instance_of(job_, alloc)];
+    instance.is_given_up = !has_succeeded;
+    // The node waits only for the checks that passed before.
+    if (has_succeeded && !instance.was_broken) {
+        instance.serving_since = now_;
+        instance.started_at = {};
     }
 }
 
 void RestartGate::accept_failure(const Allocation& alloc) {
     Instance& instance = instances_[instance_of(job_, alloc)];
-    instance.is_suspect = false;
+    instance.is_suspect = instance.is_on_trial = false;
     instance.was_broken = true;
 }
 
@@ -81,20 +110,40 @@ bool RestartGate::may_stand_by(const Allocation& alloc, InstanceState state) con
            alloc.runs() && !alloc.is_healthy.value_or(false);
 }
 
+bool RestartGate::is_proven(Instance& instance, const Allocation& alloc, Duration elapsed) const {
+    const HealthRule& health = job_.groups.at(alloc.group).health;
+    const WallTime earlier_start = std::exchange(instance.started_at, latest_start(alloc));
+    const auto before = before_restart_.find(instance_of(job_, alloc));
+    const bool has_started_again =
+        earlier_start.is_zero()
+            ? before != before_restart_.end() && !crash_since_restart(before->second, alloc).empty()
+            : earlier_start != instance.started_at;
+    if (!instance.serving_since || has_started_again) {
+        instance.serving_since = now_;
+    }
+    // Without checks, only time shows that it works again.
+    if (instance.was_broken && !health.has_checks) {
+        return elapsed >= health.min_healthy_time;
+    }
+    return !instance.is_on_trial || !awaits_min_healthy_time_ ||
+           now_ - instance.serving_since.value_or(now_) >= health.min_healthy_time;
+}
+
 RestartGate::Recovery RestartGate::recovery_of(
     const Allocation& alloc, InstanceState state, Duration elapsed
 ) {
     const HealthRule& health = job_.groups.at(alloc.group).health;
     Instance& instance = instances_[instance_of(job_, alloc)];
-    // Without checks, only time shows that it works again.
-    const bool is_proven =
-        !instance.was_broken || health.has_checks || elapsed >= health.min_healthy_time;
-    if (state == InstanceState::Serving && is_proven) {
+    const bool serves = state == InstanceState::Serving;
+    if (serves && is_proven(instance, alloc, elapsed)) {
         instance.has_recovered = instance.is_restarted;
-        instance.is_suspect = instance.was_broken = false;
+        instance.is_suspect = instance.was_broken = instance.is_on_trial = false;
         return Recovery::Serves;
     }
-    instance.was_broken = true;
+    if (!serves) {
+        instance.was_broken = true;
+        instance.serving_since.reset();
+    }
     if (state == InstanceState::Unreachable) {
         return Recovery::Failed;
     }
@@ -111,7 +160,8 @@ RestartGate::Recovery RestartGate::recovery_of(
     }
     const bool only_hangs = state == InstanceState::Unhealthy && alloc.runs() &&
                             alloc.id == instance.first_id && !instance.is_restarted;
-    const bool is_overdue = state != InstanceState::Serving && elapsed >= health.deadline;
+    const bool is_overdue = serves ? elapsed >= health.deadline + health.min_healthy_time
+                                   : elapsed >= health.deadline || instance.is_given_up;
     return has_crashed || only_hangs || is_overdue ? Recovery::Failed : Recovery::Pending;
 }
 
@@ -132,51 +182,55 @@ GateOutcome RestartGate::judge(
     Duration elapsed
 ) {
     Map<const Allocation*> serving;
-    std::set<std::string> groups;
     for (const Allocation& alloc : allocs) {
-        if (leaving.contains(alloc.id) && protects(alloc) && !groups.contains(alloc.group) &&
+        if (leaving.contains(alloc.id) && protects(alloc) && !serving.contains(alloc.group) &&
             read_state(alloc) == InstanceState::Serving) {
             serving[alloc.group] = &alloc;
-            groups.insert(alloc.group);
         }
     }
-    if (serving.empty()) {
-        return {succeeded()};
-    }
-    GateOutcome out{judge_suspects(groups, leaving, allocs, read_state, elapsed)};
-    if (out.outcome.has_failed()) {
-        const std::string next = job_.display_id(*serving.begin()->second);
-        out.outcome.reason += fmt::format(
-            "\nThe instances that serve were not restarted, because the same could happen to them. "
-            "To restart the next one anyway: {} alloc restart {}",
-            job_.program,
-            next
-        );
-    }
-    for (const auto& [group, last] : serving) {
+    for (const auto& [group, next] : serving) {
+        GateOutcome out{judge_suspects(group, leaving, allocs, read_state, elapsed), group};
+        if (out.outcome.has_failed()) {
+            out.outcome.reason += fmt::format(
+                "\nThe instances that serve were not restarted, because the same could happen to "
+                "them. To restart the next one anyway: {} alloc restart {}",
+                job_.program,
+                job_.display_id(*next)
+            );
+        } else if (!out.outcome.is_waiting()) {
+            out = {judge_last_instance(*next, leaving, allocs, read_state, elapsed), group, true};
+        }
+        NL_ASSERT(!out.outcome.is_waiting() || !out.outcome.reason.empty());
         if (out.outcome.state != Outcome::State::Succeeded) {
-            break;
+            return out;
         }
-        out = {judge_last_instance(*last, leaving, allocs, read_state, elapsed), group};
     }
-    NL_ASSERT(!out.outcome.is_waiting() || !out.outcome.reason.empty());
-    return out;
+    return {succeeded()};
 }
 
 Outcome RestartGate::judge_restarted(
     const Allocations& allocs, const ReadState& read_state, Duration elapsed
 ) {
+    // Nothing more is going to stop, so more time would protect no instance.
     for (const Allocation& alloc : allocs) {
-        // Nothing more is going to stop, so that time would protect no instance.
-        if (protects(alloc) && !job_.groups.at(alloc.group).health.has_checks) {
-            instances_[instance_of(job_, alloc)].is_suspect = false;
+        if (protects(alloc)) {
+            Instance& instance = instances_[instance_of(job_, alloc)];
+            instance.is_on_trial = false;
+            instance.is_suspect &= job_.groups.at(alloc.group).health.has_checks;
         }
     }
-    return judge_suspects({}, {}, allocs, read_state, elapsed);
+    Outcome out = succeeded();
+    for (const auto& entry : job_.groups) {
+        Outcome own = judge_suspects(entry.first, {}, allocs, read_state, elapsed);
+        if (own.has_failed() || (own.is_waiting() && out.state == Outcome::State::Succeeded)) {
+            out = std::move(own);
+        }
+    }
+    return out;
 }
 
 Outcome RestartGate::judge_suspects(
-    const std::set<std::string>& groups,
+    const std::string& group,
     const std::set<std::string>& leaving,
     const Allocations& allocs,
     const ReadState& read_state,
@@ -184,11 +238,11 @@ Outcome RestartGate::judge_suspects(
 ) {
     Outcome out = succeeded();
     for (const Allocation& alloc : allocs) {
-        if (leaving.contains(alloc.id) || !is_instance(allocs, alloc)) {
+        if (alloc.group != group || leaving.contains(alloc.id) || !is_instance(allocs, alloc)) {
             continue;
         }
         Instance& instance = instances_[instance_of(job_, alloc)];
-        if (instance.has_recovered && groups.contains(alloc.group) && !alloc.runs()) {
+        if (instance.has_recovered && !leaving.empty() && !alloc.runs()) {
             instance.is_suspect = true;
         }
         const bool has_handed_over = instance.is_suspect &&
@@ -208,11 +262,20 @@ Outcome RestartGate::judge_suspects(
             ));
         }
         if (recovery == Recovery::Pending && !out.is_waiting()) {
-            out = waiting(fmt::format(
-                "Waiting up to {} for allocation \"{}\" to serve after its restart",
-                to_string(job_.groups.at(alloc.group).health.deadline),
-                job_.display_id(alloc)
-            ));
+            const HealthRule& health = job_.groups.at(group).health;
+            const bool serves = read_state(alloc) == InstanceState::Serving;
+            out = waiting(
+                serves ? fmt::format(
+                             "Waiting until allocation \"{}\" has stayed healthy for {}",
+                             job_.display_id(alloc),
+                             to_string(health.min_healthy_time)
+                         )
+                       : fmt::format(
+                             "Waiting up to {} for allocation \"{}\" to serve after its restart",
+                             to_string(health.deadline),
+                             job_.display_id(alloc)
+                         )
+            );
         }
     }
     return out;

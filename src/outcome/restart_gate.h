@@ -2,13 +2,15 @@
 // Decides whether `job restart` may stop its next batch. Two rules protect the instances that
 // serve:
 //
-// 1. None of them stops while another has not served since a restart stopped it, in this command or
-//    an earlier one. Whatever broke that instance would break them too.
+// 1. None of a group stops while another has not served since a restart stopped it, in this command
+//    or an earlier one. Whatever broke that instance would break them too. As in a deployment, the
+//    group's first batch has to serve for min_healthy_time.
 // 2. The last one of a group stops only once another serves.
 
 #include "outcome/restart_judge.h"
 
 #include <functional>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -16,9 +18,10 @@ namespace nl::outcome {
 
 struct GateOutcome {
     Outcome outcome{};
-    /// The group whose last serving instances have to wait or to stay. It is empty for the first
-    /// rule, which concerns all groups.
+    /// The group whose serving instances have to wait or to stay.
     std::string group{};
+    /// True for the second rule, which concerns only the last of them.
+    bool is_about_last{};
 };
 
 class RestartGate {
@@ -26,8 +29,12 @@ public:
     /// Reading an allocation's state may cost a request, so the gate asks for as few as it can.
     using ReadState = std::function<InstanceState(const Allocation&)>;
 
-    /// `job` must outlive the gate.
-    explicit RestartGate(const RestartedJob& job) : job_(job) {}
+    /// `job` must outlive the gate. Without `awaits_min_healthy_time`, serving once is enough.
+    explicit RestartGate(const RestartedJob& job, bool awaits_min_healthy_time = true)
+        : job_(job), awaits_min_healthy_time_(awaits_min_healthy_time) {}
+
+    /// Call before each observation. The time for which an instance serves spans several waits.
+    void set_time(WallTime now) { now_ = now; }
 
     /// Returns true if the restart of the allocation interrupts a service.
     bool protects(const Allocation& alloc) const;
@@ -39,6 +46,9 @@ public:
     void add(const Allocation& alloc, InstanceState state, bool is_unproven);
     /// Call after each batch, with its allocations as they were before it.
     void note_restart(const Allocations& batch, const std::set<std::string>& serving_ids);
+    /// Call after note_restart() with the node's verdict on a restart in place, for which it has
+    /// waited until the checks passed, or until the deadline.
+    void note_node_result(const Allocation& alloc, bool has_succeeded);
     /// The user has accepted the failure of this allocation's restart.
     void accept_failure(const Allocation& alloc);
 
@@ -67,14 +77,22 @@ private:
         bool is_restarted{};
         /// It has served after this command's restart. A later crash makes it a suspect again.
         bool has_recovered{};
+        /// It has to serve for min_healthy_time, and not only once.
+        bool is_on_trial{};
+        /// Its node has already waited for it in vain.
+        bool is_given_up{};
+        /// Since when it serves without a break, and its latest start on its node's clock.
+        std::optional<WallTime> serving_since{};
+        WallTime started_at{};
     };
 
     /// Returns true if the allocation may fail its checks on purpose.
     bool may_stand_by(const Allocation& alloc, InstanceState state) const;
+    /// Returns true if an instance that serves now has done so for long enough.
+    bool is_proven(Instance& instance, const Allocation& alloc, Duration elapsed) const;
     Recovery recovery_of(const Allocation& alloc, InstanceState state, Duration elapsed);
-    /// `groups` are those that are about to lose a serving instance.
     Outcome judge_suspects(
-        const std::set<std::string>& groups,
+        const std::string& group,
         const std::set<std::string>& leaving,
         const Allocations& allocs,
         const ReadState& read_state,
@@ -90,6 +108,10 @@ private:
     std::string advice_for(Recovery recovery) const;
 
     const RestartedJob& job_;
+    bool awaits_min_healthy_time_;
+    WallTime now_;
+    /// The groups whose first batch has been restarted.
+    std::set<std::string> tried_groups_;
     /// By instance_of().
     Map<Instance> instances_;
     /// The allocations of the last batch before their restart, by instance.

@@ -12,8 +12,8 @@ namespace {
 
 /// A node may first wait for the instance's open connections, which adds no event.
 constexpr Duration kRestartNoticedWithin = minutes(1);
-/// The node's own limit, with time for the tasks to stop.
-constexpr Duration kUnansweredRestartEndsWithin = minutes(6);
+/// What a node adds to the group's deadline, for the tasks to stop.
+constexpr Duration kTasksStopWithin = minutes(1);
 /// An earlier crash does not explain why a running task fails its checks.
 constexpr Duration kCrashExplainsFailureFor = minutes(5);
 
@@ -38,10 +38,7 @@ bool has_ever_served(const Allocation& alloc) {
             return !crash.started_at.is_zero() && crash.time - crash.started_at >= kLongRun;
         });
     };
-    return alloc.is_healthy.value_or(
-        alloc.status == Allocation::Status::Complete ||
-        std::ranges::any_of(alloc.tasks, has_run_long)
-    );
+    return alloc.is_healthy.value_or(std::ranges::any_of(alloc.tasks, has_run_long));
 }
 
 /// Returns the last allocation of each instance that is not a canary.
@@ -98,8 +95,10 @@ bool is_dead_instance(const RestartedJob& job, const Allocations& allocs, const 
             dead.version == job.version && !job.ineligible_nodes.contains(dead.node);
         return dead.is_wanted && (wants_node || present == 0);
     }
-    // The servers also stop a service's failed allocation whose replacement finds no node.
-    return present < group.count;
+    // The servers stop a lost allocation even if no node can take its replacement. That instance is
+    // absent, like one that was never placed.
+    const bool is_absent = dead.status == Allocation::Status::Lost && !dead.is_wanted;
+    return present < group.count && (!is_absent || present == 0);
 }
 
 Outcome judge_dead_instances(const RestartedJob& job, const Allocations& allocs) {
@@ -159,9 +158,11 @@ bool awaits_proof_of_restart(
     const Allocation* deciding = nullptr;
     for (const Allocation& earlier : allocs) {
         const bool is_later = deciding == nullptr || earlier.create_index > deciding->create_index;
+        // No node judges the health of a system job, so an update is what ends the doubt.
+        const bool was_updated = job.runs_on_every_node && earlier.version != alloc.version;
         if (earlier.create_index < alloc.create_index && is_later &&
             instance_of(job, earlier) == instance &&
-            (earlier.has_unproven_restart || has_ever_served(earlier))) {
+            (earlier.has_unproven_restart || has_ever_served(earlier) || was_updated)) {
             deciding = &earlier;
         }
     }
@@ -312,7 +313,8 @@ Outcome judge_unanswered_restart(
     const Allocation& before,
     const Allocation& now,
     const std::string& check_problem,
-    Duration elapsed
+    Duration elapsed,
+    Duration deadline
 ) {
     if (!now.is_wanted || has_died(now)) {
         return failed("the allocation stopped during its restart");
@@ -342,7 +344,7 @@ Outcome judge_unanswered_restart(
     if (awaited.empty()) {
         return succeeded();
     }
-    return elapsed < (has_begun ? kUnansweredRestartEndsWithin : kRestartNoticedWithin)
+    return elapsed < (has_begun ? deadline + kTasksStopWithin : kRestartNoticedWithin)
                ? waiting(awaited)
                : failed(awaited);
 }

@@ -111,7 +111,8 @@ Outcome judge_unanswered_restart(
     const Allocation& before,
     const Allocation& now,
     const std::string& check_problem,
-    Duration elapsed
+    Duration elapsed,
+    Duration deadline = HealthRule{}.deadline
 );
 
 }  // namespace nl::outcome

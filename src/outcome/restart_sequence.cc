@@ -41,7 +41,10 @@ using RestartBatch = std::vector<RestartTurn>;
 class RestartSequence {
 public:
     RestartSequence(const RestartedJob& job, const RestartOptions& options, RestartActions& actions)
-        : job_(job), options_(options), actions_(actions), gate_(job) {}
+        : job_(job),
+          options_(options),
+          actions_(actions),
+          gate_(job, options.awaits_min_healthy_time) {}
 
     RestartReport run(const Allocations& allocs, const std::vector<std::string>& chosen) {
         plan(allocs, chosen);
@@ -55,8 +58,8 @@ public:
                 report_.problems.push_back({allowed.error().message});
                 break;
             }
-            if (!batch.empty() && !restart(batch, number++)) {
-                break;
+            if (!batch.empty()) {
+                restart(batch, number++);
             }
         }
         if (report_.problems.empty() && !report_.is_canceled) {
@@ -174,7 +177,7 @@ private:
     }
 
     /// Waits until the batch may stop, and takes the allocations out of it that have to stay. Fails
-    /// if no serving instance may stop any more.
+    /// if the cluster cannot be read.
     Result<void> pass_gate(RestartBatch& batch) {
         const auto is_protected = [this](const RestartTurn& turn) {
             return turn.state != InstanceState::Unreachable && gate_.protects(turn.alloc);
@@ -184,7 +187,7 @@ private:
             for (const RestartTurn& turn : batch) {
                 leaving.insert(turn.alloc.id);
             }
-            std::string group;
+            GateOutcome judged;
             NL_TRY(
                 const Outcome result, actions_.wait_for([&](Duration elapsed) -> Result<Outcome> {
                     NL_TRY_OR(
@@ -192,20 +195,39 @@ private:
                         actions_.read_allocations(),
                         "Error checking the restarted instances"
                     );
-                    GateOutcome judged = gate_.judge(leaving, seen, state_reader(), elapsed);
-                    group = std::move(judged.group);
-                    return std::move(judged.outcome);
+                    gate_.set_time(actions_.now());
+                    judged = gate_.judge(leaving, seen, state_reader(), elapsed);
+                    return judged.outcome;
                 })
             );
             if (!result.has_failed()) {
                 break;
             }
-            if (group.empty()) {
-                return failure("{}", result.reason);
+            if (judged.is_about_last) {
+                hold_back(batch, judged.group, result.reason);
+            } else {
+                give_up_group(batch, judged.group, result.reason);
             }
-            hold_back(batch, group, result.reason);
         }
         return {};
+    }
+
+    /// Leaves the rest of the group alone, because a restart has broken one of its instances.
+    void give_up_group(RestartBatch& batch, const std::string& group, const std::string& reason) {
+        const auto is_of_group = [&](const RestartTurn& turn) { return turn.alloc.group == group; };
+        std::erase_if(batch, is_of_group);
+        std::erase_if(queue_, is_of_group);
+        const bool is_known = failed_groups_.contains(group);
+        report_.problems.push_back({reason, true});
+        // What this command has broken is an error of its batch, which has only shown late.
+        if (begun_groups_.contains(group) && !is_known && (!batch.empty() || !queue_.empty())) {
+            const AfterBatch next = actions_.after_batch({report_.problems.back()}, true);
+            report_.is_canceled = next == AfterBatch::Cancel;
+            if (next == AfterBatch::Stop || next == AfterBatch::Cancel) {
+                batch.clear();
+                queue_.clear();
+            }
+        }
     }
 
     /// Takes one of the group's allocations out of the batch. It gets one more turn if a restart of
@@ -225,8 +247,8 @@ private:
         }
     }
 
-    /// Returns false if the restart ends with this batch.
-    bool restart(const RestartBatch& batch, std::size_t number) {
+    /// Restarts the batch, and takes out of the queue what must not follow it.
+    void restart(const RestartBatch& batch, std::size_t number) {
         Allocations allocs;
         std::set<std::string> serving;
         for (const RestartTurn& turn : batch) {
@@ -237,25 +259,51 @@ private:
             }
         }
         const BatchResult result = actions_.restart(allocs, serving, number);
+        gate_.set_time(actions_.now());
         gate_.note_restart(allocs, serving);
+        for (const Allocation& alloc : options_.reschedules ? Allocations() : allocs) {
+            gate_.note_node_result(
+                alloc,
+                std::ranges::count(result.problems, alloc.id, &RestartProblem::allocation) == 0
+            );
+        }
         std::vector<RestartProblem> problems = result.problems.empty()
                                                    ? watch_for_crashes(batch, result.replacements)
                                                    : result.problems;
         std::ranges::copy(problems, std::back_inserter(report_.problems));
         if (queue_.empty()) {
-            return false;
+            return;
         }
         // What becomes of an instance that did not serve says nothing about the others.
         std::erase_if(problems, [&](const RestartProblem& problem) {
             return !problem.is_lasting && !serving.contains(problem.allocation);
         });
-        const AfterBatch next = actions_.after_batch(problems);
+        std::set<std::string> hopeless;
+        for (const Allocation& alloc : allocs) {
+            for (const RestartProblem& problem : problems) {
+                if (problem.allocation == alloc.id) {
+                    failed_groups_.insert(alloc.group);
+                }
+                if (problem.allocation == alloc.id && problem.is_lasting) {
+                    hopeless.insert(alloc.group);
+                }
+            }
+        }
+        const auto is_hopeless = [&](const RestartTurn& turn) {
+            return hopeless.contains(turn.alloc.group);
+        };
+        const AfterBatch next =
+            actions_.after_batch(problems, !std::ranges::all_of(queue_, is_hopeless));
         for (const Allocation& alloc :
              next == AfterBatch::ContinueAnyway ? allocs : Allocations()) {
             gate_.accept_failure(alloc);
         }
         report_.is_canceled = next == AfterBatch::Cancel;
-        return next == AfterBatch::Continue || next == AfterBatch::ContinueAnyway;
+        if (next == AfterBatch::SkipGroup) {
+            std::erase_if(queue_, is_hopeless);
+        } else if (next == AfterBatch::Stop || next == AfterBatch::Cancel) {
+            queue_.clear();
+        }
     }
 
     /// What crashes a group's first restarted tasks, such as a wrong file, would also crash the
@@ -357,6 +405,8 @@ private:
     /// The groups of which a serving instance has been restarted, and those that were watched.
     std::set<std::string> begun_groups_;
     std::set<std::string> watched_groups_;
+    /// The groups about whose failure -on-error has already decided.
+    std::set<std::string> failed_groups_;
     RestartReport report_;
 };
 

@@ -17,11 +17,13 @@ struct RestartOptions {
     bool is_percentage{};
     /// The allocations are replaced, and not restarted in place.
     bool reschedules{};
+    /// A group's first batch must serve for min_healthy_time before its next one stops.
+    bool awaits_min_healthy_time{true};
 };
 
 struct RestartProblem {
     std::string text{};
-    /// True if trying other allocations makes no sense.
+    /// True if trying the other allocations of its group makes no sense.
     bool is_lasting{};
     /// The ID of the allocation whose restart has failed, if that is the problem.
     std::string allocation{};
@@ -37,6 +39,8 @@ enum class AfterBatch : unsigned char {
     Continue,
     /// The user has seen the batch's problems, and has chosen to go on.
     ContinueAnyway,
+    /// Only the groups without a lasting problem go on.
+    SkipGroup,
     Stop,
     Cancel
 };
@@ -65,7 +69,10 @@ public:
         const Allocations& batch, const std::set<std::string>& serving_ids, std::size_t number
     ) = 0;
     /// Applies -on-error and -batch-wait. It is not called after the last batch.
-    virtual AfterBatch after_batch(const std::vector<RestartProblem>& problems) = 0;
+    /// `has_other_groups` is true if a group without a lasting problem has yet to be restarted.
+    virtual AfterBatch after_batch(
+        const std::vector<RestartProblem>& problems, bool has_other_groups
+    ) = 0;
     virtual void sleep(Duration time) = 0;
     /// Calls `judge` with the time since its first call until it no longer waits, and prints each
     /// new reason for waiting. Returns its last result.

@@ -17,7 +17,7 @@ namespace {
 enum class Before : unsigned char { Serves, Hangs, Loops, Dead, Unreachable, StandsBy };
 enum class Effect : unsigned char { Cures, Breaks, None };
 /// What a process does.
-enum class Behavior : unsigned char { Works, Hangs, CrashesSoon, CrashesLate };
+enum class Behavior : unsigned char { Works, Hangs, CrashesSoon, CrashesLate, ServesBriefly };
 
 constexpr std::int64_t kBootSeconds = 6;
 constexpr std::int64_t kRestartDelaySeconds = 6;
@@ -116,6 +116,8 @@ public:
         });
     }
 
+    std::int64_t clock() const { return now_; }
+
     std::int64_t outages{};
     std::int64_t needless_waits{};
     std::int64_t unreachable_too_early{};
@@ -193,7 +195,13 @@ private:
     }
 
     bool serves(const Running& one) const {
-        return one.is_reachable && one.alloc.runs() && one.behavior == Behavior::Works &&
+        return passes_checks(one) && one.behavior == Behavior::Works;
+    }
+
+    bool passes_checks(const Running& one) const {
+        const bool listens =
+            one.behavior == Behavior::Works || one.behavior == Behavior::ServesBriefly;
+        return one.is_reachable && one.alloc.runs() && listens &&
                now_ - one.start >= (input_.has_checks ? kBootSeconds : 0);
     }
 
@@ -204,7 +212,9 @@ private:
                 const std::int64_t age = now_ - one.start;
                 const bool crashes =
                     (one.behavior == Behavior::CrashesSoon && age == 2) ||
-                    (one.behavior == Behavior::CrashesLate && age == kBootSeconds - 1);
+                    (one.behavior == Behavior::CrashesLate && age == kBootSeconds - 1) ||
+                    (one.behavior == Behavior::ServesBriefly &&
+                     age == kBootSeconds + kMinHealthySeconds);
                 if (one.alloc.status == Allocation::Status::Pending && age == 0) {
                     start(one);
                 } else if (one.alloc.runs() && crashes) {
@@ -290,18 +300,22 @@ private:
         }
         const std::int64_t began = now_;
         for (const Running* one : awaited) {
-            while (!serves(*one) && one->alloc.runs() && now_ - began < kDeadlineSeconds) {
+            while (!passes_checks(*one) && one->alloc.runs() && now_ - began < kDeadlineSeconds) {
                 pass(1);
             }
-            if (!serves(*one)) {
+            if (!passes_checks(*one)) {
                 out.problems.push_back({"it did not start again", false, one->alloc.id});
             }
         }
         return out;
     }
 
-    AfterBatch after_batch(const std::vector<RestartProblem>& problems) override {
+    AfterBatch after_batch(const std::vector<RestartProblem>& problems, bool has_other_groups)
+        override {
         const bool is_lasting = std::ranges::any_of(problems, &RestartProblem::is_lasting);
+        if (input_.ignores_errors && is_lasting && has_other_groups) {
+            return AfterBatch::SkipGroup;
+        }
         return problems.empty() || (input_.ignores_errors && !is_lasting) ? AfterBatch::Continue
                                                                           : AfterBatch::Stop;
     }
@@ -329,7 +343,7 @@ private:
     Result<Allocations> read_allocations() override { return list(); }
     Result<Allocation> read_allocation(const std::string& id) override { return find(id).alloc; }
     std::string read_check_problem(const Allocation& alloc) override {
-        return serves(find(alloc.id)) ? "" : "it fails";
+        return passes_checks(find(alloc.id)) ? "" : "it fails";
     }
     bool is_reachable(const Allocation& alloc) override { return find(alloc.id).is_reachable; }
     std::optional<RestartProblem> find_active_deployment() override { return std::nullopt; }
@@ -385,7 +399,7 @@ std::set<std::string> broken_rules(const Input& input) {
         require(
             has_succeeded || job.serving() < std::ssize(input.instances), "it succeeds if all serve"
         );
-        if (run > 0 && job.serving() == before) {
+        if (run > 0 && job.serving() == before && input.instances.size() < 4) {
             break;
         }
     }
@@ -478,13 +492,52 @@ TEST(RestartSequence, ReportedInputsKeepTheRules) {
         {.instances = {breaks, breaks}, .fault = Behavior::CrashesLate},
         {.instances = {breaks, breaks, breaks, breaks}},
         {.instances = {breaks, breaks, breaks, breaks}, .options = {50, true}},
-        {.instances = {breaks, {Before::Serves, Effect::Breaks, "db"}},
-         .fault = Behavior::CrashesLate},
+        // It passes its checks, and crashes within min_healthy_time.
+        {.instances = {breaks, breaks}, .fault = Behavior::ServesBriefly},
+        {.instances = {breaks, breaks, breaks, breaks}, .fault = Behavior::ServesBriefly},
+        {.instances = {breaks, breaks, breaks, breaks},
+         .options = {1, false, true},
+         .fault = Behavior::ServesBriefly},
+        // No replacement ever serves, so none of them may count as having served.
+        {.instances = {breaks, breaks, breaks, breaks}, .options = {1, false, true}},
         // A corrected file, a hung instance and a dead group.
         {.instances = {{Before::Hangs, Effect::Cures}}},
         {.instances = {serves, {Before::Hangs, Effect::Cures}}},
         {.instances = {{Before::Dead, Effect::None}, {Before::Serves, Effect::None, "cache"}}},
     });
+}
+
+TEST(RestartSequence, ABrokenGroupDoesNotKeepAnotherFromRestarting) {
+    const Instance breaks{Before::Serves, Effect::Breaks};
+    for (const bool ignores_errors : {false, true}) {
+        for (const Behavior fault : {Behavior::CrashesSoon, Behavior::ServesBriefly}) {
+            SimulatedJob job(
+                {.instances = {breaks, breaks, {Before::Serves, Effect::None, "api"}},
+                 .fault = fault,
+                 .ignores_errors = ignores_errors}
+            );
+            EXPECT_FALSE(job.restart_job().problems.empty());
+            EXPECT_EQ(job.left_out(), ignores_errors ? 1 : 2) << "-on-error=fail stops at once";
+            EXPECT_FALSE(job.restart_job().problems.empty());
+            EXPECT_EQ(job.left_out(), 1) << "only the other instance of web stays";
+            EXPECT_EQ(job.broken(), 1);
+        }
+    }
+}
+
+TEST(RestartSequence, OnlyAFirstBatchThatAnotherFollowsWaitsForTheMinimumHealthyTime) {
+    const auto time_for = [](std::size_t count, bool waits) {
+        SimulatedJob job(
+            {.instances = std::vector(count, Instance{Before::Serves, Effect::None}),
+             .options = {.awaits_min_healthy_time = waits}}
+        );
+        EXPECT_TRUE(job.restart_job().problems.empty());
+        return job.clock();
+    };
+    EXPECT_EQ(time_for(1, true), time_for(1, false));
+    const std::int64_t wait = time_for(2, true) - time_for(2, false);
+    EXPECT_GT(wait, 0);
+    EXPECT_EQ(time_for(4, true) - time_for(4, false), wait);
 }
 
 TEST(RestartSequence, AStandbyAndASoleInstanceDoNotKeepAnotherFromRestarting) {

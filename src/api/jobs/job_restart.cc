@@ -53,7 +53,7 @@ model::JobRestart restart_view(const Context& c, const model::Evaluation& eval) 
             ++out.left;
         }
         const auto& record = alloc.details().replacement;
-        const bool lacked_room = record && record->owner_id == eval.id &&
+        const bool lacked_room = record && record->owner_id == eval.id && !alloc.canary() &&
                                  record->order == model::ReplacementOrder::StopFirst &&
                                  model::starts_successor_first(alloc.job(), alloc.group());
         stops_first = stops_first || lacked_room;

@@ -85,7 +85,12 @@ Result<Plan> read_plan(const Context& context) {
             "Invalid -batch-size value \"{}\": number value must be greater than zero", size
         );
     }
-    plan.options = {static_cast<std::size_t>(*number), percent, context.on("reschedule")};
+    plan.options = {
+        static_cast<std::size_t>(*number),
+        percent,
+        context.on("reschedule"),
+        !context.on("no-min-healthy-time")
+    };
     const bool can_ask = context.env().in_is_terminal || context.on("yes");
     const std::string wait = context.text("batch-wait");
     if (wait == "ask") {
@@ -144,6 +149,22 @@ Result<outcome::RestartedJob> select_groups(
                 out.ineligible_nodes.insert(node["ID"].text());
             }
         }
+    }
+    return out;
+}
+
+/// Returns how long a replacement may take to start. As in a deployment, the time in which its
+/// predecessor stops or hands over its disk does not count.
+Duration start_limit_of(Doc job, const std::string& name) {
+    const Doc group = job_group(job, name);
+    if (group["Type"].text_or(job["Type"].text()) == "batch" ||
+        group["EphemeralDisk"]["Migrate"].flag()) {
+        return kRestartTimeout;
+    }
+    Duration out = observe_health_rule(group).deadline + Duration{group["ShutdownDelay"].integer()};
+    for (const Doc task : group["Tasks"].list()) {
+        out = out + Duration{task["ShutdownDelay"].integer()} +
+              Duration{task["KillTimeout"].integer()};
     }
     return out;
 }
@@ -343,13 +364,14 @@ private:
 
     using Next = outcome::AfterBatch;
 
-    Next after_batch(const std::vector<Problem>& problems) override {
+    Next after_batch(const std::vector<Problem>& problems, bool has_other_groups) override {
         const bool lasting = std::ranges::any_of(problems, &Problem::is_lasting);
         if (!problems.empty() && !plan_.ask_on_error) {
             head("Stopping job restart due to error");
             return Next::Stop;
         }
-        if (lasting && context_.on("yes")) {
+        const bool skips_group = lasting && context_.on("yes");
+        if (skips_group && !has_other_groups) {
             head("Stopping job restart due to unrecoverable error");
             return Next::Stop;
         }
@@ -367,6 +389,10 @@ private:
         if (plan_.wait > Duration{}) {
             head(fmt::format("Waiting {} before restarting the next batch", to_string(plan_.wait)));
             context_.env().sleep(plan_.wait);
+        }
+        if (skips_group) {
+            head("Going on with the other groups");
+            return Next::SkipGroup;
         }
         return asks && !problems.empty() ? Next::ContinueAnyway : Next::Continue;
     }
@@ -417,8 +443,15 @@ private:
             const Doc d(item);
             const std::string status = d["Status"].text();
             if (status != "failed" && status != "successful" && status != "cancelled") {
-                return Problem{fmt::format("Deployment \"{}\" is \"{}\"", short_id(d["ID"]), status)
-                };
+                return Problem{fmt::format(
+                    "Deployment \"{0}\" is \"{1}\"\nWait for its end, or end it with `{2} job "
+                    "promote "
+                    "{3}` or `{2} job cancel {3}`.",
+                    short_id(d["ID"]),
+                    status,
+                    context_.program(),
+                    job_.id
+                )};
             }
         }
         return std::nullopt;
@@ -613,6 +646,8 @@ private:
         std::string& current = replacing.latest = old;
         const Duration deadline =
             observe_health_rule(job_group(job_of(alloc), alloc["TaskGroup"].text())).deadline;
+        const Duration start_limit = start_limit_of(job_of(alloc), alloc["TaskGroup"].text());
+        Duration replaced_at;
         Duration active_at;
         std::string explained;
         const WaitOptions options{.subject = "this replacement", .timeout = kRestartTimeout, .interval = kPoll};
@@ -636,7 +671,7 @@ private:
                     short_id(a["NextAllocation"])
                 ));
                 current = next;
-                active_at = wait.elapsed();
+                active_at = replaced_at = wait.elapsed();
                 wait.pace({});
                 continue;
             }
@@ -669,7 +704,18 @@ private:
                 say(fmt::format("Allocation \"{}\" is \"{}\"", short_id(a["ID"]), status));
                 return std::nullopt;
             }
-            if (!result.reason.empty() && std::exchange(explained, result.reason) != result.reason) {
+            if (current != old && wait.elapsed() - replaced_at > start_limit) {
+                return Problem{
+                    fmt::format(
+                        "its replacement \"{}\" has not started within {}",
+                        short_id(a["ID"]),
+                        to_string(deadline)
+                    ),
+                    replacing.is_serving
+                };
+            }
+            if (!result.reason.empty() &&
+                std::exchange(explained, result.reason) != result.reason) {
                 explain(result.reason);
             }
             if (wait.elapsed() >= next_sign) {
@@ -743,7 +789,15 @@ private:
 
 /// Has the servers replace the allocations (server/updates/restarts.h), and waits until they end it.
 Result<Value> await_rolling_restart(const Context& context, Api& api, const std::string& job) {
-    NL_TRY_OR(Value restart, api.put({"job", job, "restart"}), "Error restarting job \"{}\"", job);
+    Result<Value> started = api.put({"job", job, "restart"});
+    if (!started && started.error().code == ErrorCode::Conflict) {
+        context.ui().warn(
+            "Following the restart that is already running. It does not replace again what it has "
+            "replaced."
+        );
+        started = api.get({"job", job, "restart"});
+    }
+    NL_TRY_OR(Value restart, std::move(started), "Error restarting job \"{}\"", job);
     context.line(
         "Replacing {}. The restart continues if you interrupt this command.",
         plural(Doc(restart)["Total"].integer(), "allocation")
@@ -802,7 +856,14 @@ Result<int> report_rolling_restart(
 
 Result<int> restart_rolling(Context& context, Api& api, const std::string& job) {
     for (const char* flag :
-         {"all-tasks", "batch-size", "batch-wait", "group", "task", "no-shutdown-delay", "reschedule"}) {
+         {"all-tasks",
+          "batch-size",
+          "batch-wait",
+          "group",
+          "task",
+          "no-shutdown-delay",
+          "no-min-healthy-time",
+          "reschedule"}) {
         if (context.flags().given(flag)) {
             return context.usage_error(fmt::format("The -rolling option cannot be used with -{}", flag));
         }
@@ -869,8 +930,10 @@ void add_job_restart_commands(Registry& registry) {
             "batch if there is a deployment.\n\n"
             "Unhealthy allocations go first, and unreachable ones last. No allocation that serves "
             "is restarted while\n"
-            "another has not served since a restart, and a group's last one only once another "
-            "serves.\n\n"
+            "another of its group has not served since a restart, and a group's last one only once "
+            "another serves.\n"
+            "A group's first batch must stay healthy for min_healthy_time before its next one "
+            "stops.\n\n"
             "With -rolling, the servers replace the allocations as the job's migrate block allows. "
             "In a group with\n"
             "canaries, each successor starts first, and the old allocation stays if it fails."
@@ -891,6 +954,7 @@ void add_job_restart_commands(Registry& registry) {
             "The action after an error: \"ask\" prompts, and \"fail\" stops immediately.",
             "ask"
         )
+        .bool_flag("no-min-healthy-time", "Go on as soon as a group's first batch is healthy.")
         .bool_flag("no-shutdown-delay", "Do not wait for shutdown_delay.")
         .bool_flag("reschedule", "Stop allocations and have the scheduler replace them.")
         .bool_flag("rolling", "Replace the allocations without taking the service down.")

@@ -122,8 +122,9 @@ Result<void> await_unanswered_restart(
          result.is_waiting() && wait.next_round();) {
         NL_TRY(const Value now, api.get({"allocation", earlier.id}));
         const outcome::Allocation seen = observe_allocation(now);
-        result =
-            outcome::judge_unanswered_restart(earlier, seen, failing_check(seen), wait.elapsed());
+        result = outcome::judge_unanswered_restart(
+            earlier, seen, failing_check(seen), wait.elapsed(), observe_health_rule(group).deadline
+        );
     }
     return result.has_failed() ? failure("{}", result.reason) : Result<void>();
 }

@@ -127,7 +127,8 @@ void AllocRunner::follow_restart(RunnerContext& c) {
 void AllocRunner::begin_restart(RunnerContext& c) {
     std::vector<std::string> checks = services_.checks().passing_deployment_checks();
     restart_.was_working = is_working(c);
-    restart_.start_limit = kRestartStartLimit;
+    const bool has_deadline = group_->update && group_->update->healthy_deadline > Duration{};
+    restart_.start_limit = has_deadline ? group_->update->healthy_deadline : kRestartStartLimit;
     if (restart_.stage == RestartStage::Restarting) {
         // The instance may be healthy and still starting. Without the earlier restart's checks,
         // both callers would go on to stop the group's next instance.
@@ -135,10 +136,6 @@ void AllocRunner::begin_restart(RunnerContext& c) {
             if (std::ranges::count(checks, id) == 0) {
                 checks.push_back(id);
             }
-        }
-        // Giving up sooner would let `job restart -yes` stop that instance sooner, too.
-        if (group_->update && group_->update->healthy_deadline > kRestartStartLimit) {
-            restart_.start_limit = group_->update->healthy_deadline;
         }
         restart_.awaited.clear();
         if (restart_.served.size() >= protocol::kMaxOpenCalls) {

@@ -240,6 +240,28 @@ void Reconciler::roll_out(GroupPass& pass) {
     }
 }
 
+namespace {
+
+/// Returns the batch item's attempt that has been stopped but still runs, or null. After a drain,
+/// its replacement may find a node only later, and must then still wait for its exit.
+template <class Allocs>
+const ExistingAlloc* still_stopping(
+    const Allocs& allocs, const model::Job& job, std::uint32_t index
+) {
+    const auto found = std::ranges::find_if(allocs, [&](const ExistingAlloc* alloc) {
+        const bool is_stopping = alloc->desired != model::AllocDesiredStatus::Run &&
+                                 alloc->client == model::AllocClientStatus::Running;
+        const bool can_report =
+            alloc->node == NodeCondition::Ready || alloc->node == NodeCondition::Draining;
+        return is_stopping && can_report && alloc->name_index == index &&
+               alloc->job->create_index == job.create_index && alloc->job->version == job.version &&
+               alloc->next_allocation.is_nil();
+    });
+    return found == allocs.end() ? nullptr : *found;
+}
+
+}  // namespace
+
 bool Reconciler::place_vacant(GroupPass& pass, std::uint32_t index) {
     const model::Job* version = pass.versions.version_for(index, nullptr);
     const auto has_succeeded = [&](const Alloc* alloc) {
@@ -251,6 +273,9 @@ bool Reconciler::place_vacant(GroupPass& pass, std::uint32_t index) {
         return false;
     }
     PlaceRequest request{.group = pass.group.name, .name_index = index, .job = version};
+    if (version->type == "batch" && pass.sorted.requeued.empty()) {
+        request.previous = still_stopping(pass.all, *version, index);
+    }
     Index newest;
     for (const Alloc* alloc : pass.sorted.requeued) {
         if (alloc->name_index == index && alloc->create_index > newest) {

@@ -452,6 +452,10 @@ void NodeStreams::send_allocs(
             }
             pushed.job = at->second;
             pushed.alloc = view.for_node();
+            if (view.server_terminal()) {
+                // The node records whether an instance worked until a rolling restart stopped it.
+                pushed.alloc.replacement = view.details().replacement;
+            }
             frame.changed.push_back(std::move(pushed));
         }
         frame.end = next == allocs.size();

@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -23,7 +24,8 @@ namespace {
 /// Older servers treat a restart as an ordinary evaluation, but not before this delay has passed.
 constexpr Duration kRestartMax = hours(7 * 24);
 
-/// How much longer than a successor's deadline a restart may make no progress.
+/// How much longer than a successor's deadline a service's restart may make no progress, because
+/// its replacement may first have to wait for a node.
 constexpr Duration kRestartStallGrace = minutes(5);
 
 /// The evaluation that follows a failure or a stop exists within this time.
@@ -47,6 +49,10 @@ struct GroupState {
     std::int64_t serving = 0;
     std::int64_t doubtful = 0;
     bool has_dead_node = false;
+    /// A system job's replacement that has failed for good, although its predecessor worked.
+    std::optional<state::AllocView> broken;
+    /// One that fails its checks as its predecessor did. It holds up no others.
+    std::optional<state::AllocView> uncured;
     std::int64_t parallel = 1;
     Duration deadline;
 
@@ -152,6 +158,10 @@ std::map<std::string, GroupState> groups_of(
             state.deadline = time_to_stop(alloc.group()) + state::successor_deadline(alloc.group());
         }
         state.is_per_node = alloc.job().type == "system";
+        if (is_dead && alloc.create_index() > restart.create_index &&
+            !was_failing_before_restarts(snapshot, alloc)) {
+            state.broken = alloc;
+        }
         if (is_dead || (is_unreachable && state.is_per_node)) {
             // No other node can make up for it, so it only matters to the last one that serves.
             state.has_dead_node = true;
@@ -167,10 +177,14 @@ std::map<std::string, GroupState> groups_of(
         if (state.is_per_node && is_still_down && was_failing_before_restarts(snapshot, alloc)) {
             state.has_dead_node = true;
             state.relapsed.push_back(alloc);
+            state.uncured = alloc;
             continue;
         }
         const bool is_doubtful = serving != sched::Serving::Presumably;
         const bool is_well = !is_doubtful && state.capacity.add(snapshot, alloc, wall);
+        // A canary adds no capacity until it is promoted, but its replacement ends like any other.
+        const bool is_well_canary = alloc.canary() && !is_doubtful &&
+                                    sched::is_available_alloc(snapshot, alloc, alloc.group(), wall);
         state.serving += is_well ? 1 : 0;
         state.doubtful += is_doubtful ? 1 : 0;
         // A cancelled request must be withdrawn before the allocation can take another.
@@ -183,7 +197,7 @@ std::map<std::string, GroupState> groups_of(
              : is_well                         ? state.available
                                                : state.unavailable)
                 .push_back(alloc);
-        } else if (!is_well) {
+        } else if (!is_well && !is_well_canary) {
             const bool was_healthy = is_doubtful && alloc.healthy().value_or(false);
             (was_healthy ? state.relapsed : state.in_progress).push_back(alloc);
         }
@@ -241,11 +255,12 @@ std::string why_stuck(const std::string& name, const GroupState& group) {
     );
 }
 
+std::string stopped_first(const state::AllocView& alloc, const std::string& why) {
+    return fmt::format("{} had to stop first, and its successor failed: {}", alloc.name(), why);
+}
+
 /// Returns why the restart has failed, or "".
 std::string restart_failure(const state::Snapshot& snapshot, const model::Evaluation& restart) {
-    const auto stopped_first = [](const state::AllocView& alloc, const std::string& why) {
-        return fmt::format("{} had to stop first, and its successor failed: {}", alloc.name(), why);
-    };
     for (const state::AllocView alloc :
          snapshot.allocs_of_job(restart.namespace_, restart.job_id)) {
         // Below feature level 10, a replacement that stops first has no record.
@@ -381,8 +396,21 @@ std::vector<state::Command> Restarts::tick(
         std::int64_t unwell = 0;
         Duration deadline;
         std::string stuck;
+        std::string broken;
+        std::string uncured;
         bool may_proceed = false;
         for (const auto& [name, group] : groups_of(snapshot, restart, wall)) {
+            if (group.broken) {
+                broken =
+                    stopped_first(*group.broken, model::end_reason(group.broken->task_states()));
+            }
+            if (group.uncured) {
+                uncured = fmt::format(
+                    "it cannot go on, because {} on node {} fails its checks as it did before",
+                    group.uncured->name(),
+                    group.uncured->node_name()
+                );
+            }
             left += group.left();
             unwell += std::ssize(group.in_progress);
             if (group.left() > 0 && pending_for(snapshot, restart, group, wall).empty()) {
@@ -390,7 +418,8 @@ std::vector<state::Command> Restarts::tick(
             } else {
                 may_proceed = may_proceed || group.left() > 0 || !group.in_progress.empty();
             }
-            deadline = std::max(deadline, group.deadline + kRestartStallGrace);
+            const Duration grace = group.is_per_node ? kRestartStuckAfter : kRestartStallGrace;
+            deadline = std::max(deadline, group.deadline + grace);
             for (const state::AllocView& alloc : group.next()) {
                 moves.items.push_back(
                     planned_replacement(snapshot, alloc, model::ReplacementOwner::Restart, id)
@@ -406,10 +435,14 @@ std::vector<state::Command> Restarts::tick(
         } else if (!progress.stuck_since) {
             progress.stuck_since = now;
         }
-        if (!moves.items.empty()) {
+        if (!broken.empty()) {
+            end(restart, model::EvalStatus::Failed, std::move(broken));
+        } else if (!moves.items.empty()) {
             disruptions.begin(key);
             moves.evals.push_back(job_evaluation(*job, "alloc-stop", wall, rng));
             commands.push_back(state::make_command(moves, wall, rng.next()));
+        } else if (left == 0 && unwell == 0 && !uncured.empty()) {
+            end(restart, model::EvalStatus::Failed, std::move(uncured));
         } else if (left == 0 && unwell == 0) {
             end(restart, model::EvalStatus::Complete, "All allocations were replaced");
         } else if (progress.stuck_since && now - *progress.stuck_since >= kRestartStuckAfter) {

@@ -3,6 +3,7 @@
 
 #include "server/updates/restarts.h"
 
+#include "server/nodes/catalogue_feed.h"
 #include "server/testing/operator.h"
 #include "server/verdicts/verdicts.h"
 #include "state/commands/records.h"
@@ -219,6 +220,35 @@ TEST(RollingRestarts, EndAtOnceBesideAnInstanceThatNothingReplaces) {
     EXPECT_EQ(ended.status, model::EvalStatus::Failed);
     EXPECT_THAT(ended.status_description, ::testing::HasSubstr("nothing is about to replace them"));
     EXPECT_LE(web.cluster.wall - began, seconds(6));
+}
+
+TEST(SystemJobs, AnInstanceOnADisconnectedNodeLeavesTheCatalog) {
+    RollingRestart web("ss", "system", false);
+    const Uuid id = web.cluster.live("web").at(0);
+    const model::ServiceRegistration service{
+        .id = id.str(),
+        .service_name = "web",
+        .namespace_ = "default",
+        .node_id = web.cluster.node_of(id).node.id,
+        .job_id = "web",
+        .alloc_id = id
+    };
+    ASSERT_TRUE(web.cluster.command(state::commands::ServiceUpsert{{service}}));
+    CatalogueFeed feed;
+    feed.answer(SessionId{}, {}, web.cluster.snapshot());
+    web.cluster.silence(web.cluster.node_of(id));
+    web.cluster.advance(seconds(45));
+    std::vector<state::Effects> effects(1);
+    state::NodeChange& change = effects[0].nodes.emplace_back();
+    change.id = service.node_id;
+    change.before = model::NodeStatus::Ready;
+    change.after = model::NodeStatus::Disconnected;
+    feed.changed(effects, web.cluster.snapshot());
+    const auto update = feed.take_news(web.cluster.snapshot(), Instant{} + hours(1));
+    ASSERT_TRUE(update);
+    const auto news = decode<protocol::CatalogueNews>(update->news);
+    ASSERT_TRUE(news && !news->changed.empty());
+    EXPECT_TRUE(news->changed[0].unhealthy);
 }
 
 TEST(SystemJobs, AnInstanceOnADisconnectedNodeIsNotHealthy) {

@@ -1,4 +1,5 @@
 """`job restart` never makes a service worse, with a real agent. The unit tests of `outcome` and `server` try every combination."""
+import json
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -55,6 +56,61 @@ def test_retries_break_no_further_instance_and_a_repair_restarts_all(agent, tmp_
     done = service.restart(*flags)
     assert done.returncode == 0, done.stderr
     assert (service.serving(), (tmp_path / "trace").read_text().count("up")) == (3, 6)
+
+
+def test_a_restart_in_place_after_a_failed_rolling_one_breaks_no_further_instance(agent, tmp_path):
+    limits = {"MinHealthyTime": S // 10, "HealthyDeadline": 5 * S}
+    service = Service(agent, tmp_path, "both", 3, Update=limits, Migrate=limits)
+    service.configure("bad")
+    for flags in (["-rolling"], []):
+        assert (service.restart(*flags).returncode, service.serving()) == (1, 2)
+
+
+def test_a_rolling_restart_ends_beside_a_canary_and_a_second_command_follows_it(agent, tmp_path):
+    service = Service(agent, tmp_path, "canary", 1)
+    service.job["TaskGroups"][0]["Update"]["Canary"] = 1
+    service.job["TaskGroups"][0]["Tasks"][0]["Env"] = {"VERSION": "1"}
+    service.api.put("/v1/jobs", {"Job": service.job})
+    service.api.wait("the canary", "/v1/job/canary/deployment", lambda found: found["JobVersion"] == 1 and found["TaskGroups"]["g"]["HealthyAllocs"] == 1)
+    assert "job promote canary" in service.restart().stderr
+    service.api.put("/v1/job/canary/restart")
+    done = service.restart("-rolling")
+    assert done.returncode == 0 and "already running" in done.stderr, done.stderr
+
+
+def test_a_system_restart_ends_at_the_deadline_of_a_replacement_that_hangs(agent, tmp_path):
+    up = f"{tmp_path}/$NOMAD_ALLOC_ID"
+    task = {"Name": "t", "Driver": "raw_exec", "KillTimeout": S, "Config": {"command": "/bin/sh", "args": ["-c", f"mkdir {tmp_path}/once && touch {up}; exec sleep 600"]}}
+    check = {"Type": "script", "TaskName": "t", "Command": "/bin/sh", "Args": ["-c", f"test -e {up} || exit 2"], "Interval": S, "Timeout": 20 * S}
+    group = {"Name": "g", "Update": {"MaxParallel": 0, "MinHealthyTime": S, "HealthyDeadline": 3 * S}, "Tasks": [task],
+             "Services": [{"Name": "daemon", "Provider": "nomad", "Checks": [check]}]}
+    agent.api().put("/v1/jobs", {"Job": {"ID": "daemon", "Type": "system", "TaskGroups": [group]}})
+    until("the check", lambda: agent.api().get("/v1/service/daemon?healthy=true"))
+    assert agent.cli("job", "restart", "-rolling", "daemon", check=False).returncode == 1
+
+
+def test_a_failing_poststart_task_only_warns(agent):
+    main = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sleep", "args": ["600"]}}
+    smoke = {"Name": "smoke", "Driver": "raw_exec", "Lifecycle": {"Hook": "poststart"}, "Config": {"command": "/bin/false"}}
+    job = {"ID": "smoke", "TaskGroups": [{"Name": "g", "Update": {"MinHealthyTime": 2 * S}, "Tasks": [main, smoke]}]}
+    assert "poststart task smoke of group g has failed" in agent.cli("job", "run", "-json", "-", input=json.dumps({"Job": job})).stderr
+
+
+def test_a_batch_task_that_an_ended_drain_stopped_is_replaced_only_after_its_exit(tmp_path):
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        api = agent.api()
+        script = f"trap 'until [ -e {tmp_path}/go ]; do sleep 0.1; done; echo end >> {tmp_path}/trace; exit 1' INT; echo start >> {tmp_path}/trace; sleep 600 & wait"
+        task = {"Name": "t", "Driver": "raw_exec", "KillTimeout": 30 * S, "Config": {"command": "/bin/sh", "args": ["-c", script]}}
+        api.put("/v1/jobs", {"Job": {"ID": "work", "Type": "batch", "TaskGroups": [{"Name": "g", "Tasks": [task]}]}})
+        until("the start", (tmp_path / "trace").exists)
+        agent.cli("node", "drain", "-enable", "-force", "-detach", "-yes", "-self")
+        (old,) = api.wait_allocs("work", lambda allocs: allocs[0]["DesiredStatus"] == "stop" and allocs)
+        agent.cli("node", "drain", "-disable", "-yes", "-self")
+        new = api.wait_allocs("work", lambda allocs: next((one for one in allocs if one["ID"] != old["ID"]), None))
+        assert api.get(f"/v1/allocation/{new['ID']}")["PreviousAllocation"] == old["ID"]
+        (tmp_path / "go").touch()
+        until("the second start", lambda: (tmp_path / "trace").read_text().split() == ["start", "end", "start"])
 
 
 @pytest.mark.parametrize("flags", [[], ["-rolling"]])
@@ -132,7 +188,8 @@ def test_a_system_instance_that_hung_before_holds_up_no_other_node(tmp_path):
         until("the checks", lambda: len(api.get("/v1/service/agent?healthy=true")) == 3)
         (tmp_path / names[0] / "up").rmdir()
         until("the failing check", lambda: len(api.get("/v1/service/agent?healthy=true")) == 2 and "degraded" in server.cli("top", check=False).stdout)
-        server.cli("job", "restart", "-rolling", "agent")
+        done = server.cli("job", "restart", "-rolling", "agent", check=False)
+        assert done.returncode == 1 and f"on node {names[0]} fails its checks as it did before" in done.stderr, done.stderr
         assert sorted(one["NodeName"] for one in api.get("/v1/job/agent/allocations")) == sorted(names * 2)
 
 
