@@ -335,6 +335,9 @@ private:
     }
 
     Result<int> stop_preview() {
+        if (before_.is_null() && source_.is_new_file() && !context_.flags().given("name")) {
+            NL_TRY_VOID(find_preview_with_other_name());
+        }
         if (!before_.is_null()) {
             NL_TRY_VOID_OR(api_.remove({"job", id_}), "failed to stop the preview {}", id_);
             NL_TRY_VOID(stop_preview_databases(api_, before_));
@@ -344,27 +347,30 @@ private:
             before_.is_null() ? fmt::format("There is no preview {}.", id_)
                               : fmt::format("Stopped the preview {}.", id_)
         );
-        if (before_.is_null() && source_.is_new_file() && !context_.flags().given("name")) {
-            NL_TRY_VOID(warn_of_previews_with_other_names());
-        }
         return 0;
     }
 
-    /// Without a job file, nothing shows which of them is this project's, so none is stopped.
-    Result<void> warn_of_previews_with_other_names() {
+    /// A preview writes no job file that would keep its -name, but its job has the project's ID.
+    Result<void> find_preview_with_other_name() {
         const std::string branch = preview_name(context_, directory_);
         NL_TRY(const Value jobs, api_.find_if_allowed({"jobs"}, {{"meta", "true"}}));
+        const std::string own = project_id_in(source_.file().text);
+        std::vector<std::string> names;
         for (const Doc job : Doc(jobs).list()) {
-            const std::string original = job["Meta"][kPreviewOf].text();
-            if (!original.empty() && !job["Stop"].flag() &&
-                job["ID"].text() == preview_id(original, branch)) {
-                context_.ui().warn(fmt::format(
-                    "The preview {} still runs. If it is this project's, repeat the command with "
-                    "-name {}.",
-                    job["ID"].text(),
-                    original
-                ));
+            const std::string name = job["Meta"][kPreviewOf].text();
+            const bool is_own = !own.empty() && job["Meta"][kPreviewProject].text() == own;
+            if (is_own && !job["Stop"].flag() && job["ID"].text() == preview_id(name, branch)) {
+                names.push_back(name);
+                id_ = job["ID"].text();
+                NL_TRY(before_, api_.find({"job", id_}));
             }
+        }
+        if (names.size() > 1) {
+            return failure(
+                "this project has several previews of {}: choose one with -name {}",
+                branch,
+                fmt::join(names, " or -name ")
+            );
         }
         return {};
     }
@@ -378,6 +384,11 @@ private:
                                                        : Doc(before_)["Meta"][kPreviewFlags].text();
         if (!flags.empty()) {
             member_object(job, "Meta")[kPreviewFlags] = flags;
+        }
+        // Other previews have a job file, or the directory's name. Changing their meta would
+        // restart them.
+        if (source_.is_new_file() && context_.flags().given("name")) {
+            member_object(job, "Meta")[kPreviewProject] = project_id_in(source_.file().text);
         }
         NL_TRY(const std::string domain, publishing_domain(api_));
         return preview_job(std::move(job), id_, domain, context_.flags().duration("ttl"));

@@ -12,6 +12,8 @@ namespace nl::cli {
 
 /// The `meta` key that records which job a preview was derived from.
 inline constexpr const char* kPreviewOf = "preview_of";
+/// The key with the ID of its project, if its job file has one.
+inline constexpr const char* kPreviewProject = "preview_project";
 
 /// Returns the preview's job ID, "NAME-BRANCH".
 std::string preview_id(std::string_view job, std::string_view branch);

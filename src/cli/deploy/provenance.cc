@@ -16,10 +16,6 @@
 namespace nl::cli {
 namespace {
 
-std::string project_id_in(std::string_view text) {
-    return expr::first_capture(text, "^# Project ([0-9a-f]{8})");
-}
-
 Result<std::string> registered_project_id(Api& api, Doc job) {
     NL_TRY(const std::string source, registered_source(api, job));
     return project_id_in(source);
@@ -54,6 +50,10 @@ std::string contested_host(Doc service, Doc instance) {
 }
 
 }  // namespace
+
+std::string project_id_in(std::string_view text) {
+    return expr::first_capture(text, "^# Project ([0-9a-f]{8})");
+}
 
 Result<Value> registered_submission(Api& api, Doc job) {
     // Versions from scaling or stopping may have no source.

@@ -19,6 +19,8 @@ bool is_git_push(const Context& context);
 Result<std::string> project_comment(
     const Context& context, Api& api, const std::string& directory, const std::string& job
 );
+/// Returns the ID from that line of a job file, or "".
+std::string project_id_in(std::string_view text);
 /// Fails if the `registered` job belongs to another project than `job`, which was parsed from
 /// `text`.
 Result<void> check_same_project(

@@ -247,12 +247,17 @@ def test_a_preview_keeps_its_env_file(project, is_edited):
     assert value_of_preview("-env-file", ".env") == "live"
 
 
-def test_stopping_a_preview_without_its_name_says_that_it_still_runs(project):
+def test_a_preview_is_stopped_without_repeating_its_name(world, project, tmp_path):
     project.write({".env": "TAG=1\n"}, web=WEB)
-    name = project.job + "site"
-    project.run("deploy", "-detach", "-preview=try", "-name", name)
-    assert f"-name {name}" in project.run("deploy", "-preview=try", "-ttl", "0")
-    assert "Stopped" in project.run("deploy", "-preview=try", "-ttl", "0", "-name", name)
+    name, stop = project.job + "site", ("deploy", "-preview=try", "-ttl", "0")
+    for one in (name, name + "2"):
+        project.run("deploy", "-detach", "-preview=try", "-name", one)
+    stranger = Project(world, tmp_path / "stranger")
+    stranger.write({".env": "TAG=1\n"}, web=WEB)
+    assert "There is no preview" in stranger.run(*stop)
+    assert f"-name {name}2" in project.run(*stop, code=1)
+    assert f"Stopped the preview {name}2-try" in project.run(*stop, "-name", name + "2")
+    assert f"Stopped the preview {name}-try" in project.run(*stop)
 
 
 def test_production_gets_the_images_of_staging(project):
