@@ -184,7 +184,8 @@ void describe_dependencies(const std::vector<Step>& steps, Import& out) {
 
 /// Adds a note about the node settings that the job requires.
 void note_needs(Draft& draft) {
-    const DockerRequirements& needs = draft.needs;
+    DockerRequirements needs = draft.needs;
+    needs.volumes = needs.volumes && !(draft.world.allows_volumes && draft.world.allows_volumes());
     if (!needs.volumes && !needs.privileged && needs.capabilities.empty()) {
         return;
     }

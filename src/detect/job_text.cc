@@ -5,11 +5,13 @@
 #include "compose/created_volumes.h"
 #include "compose/hcl_text.h"
 #include "compose/publishing.h"
+#include "compose/services/project_volumes.h"
 #include "detect/application.h"
 #include "detect/database_url.h"
 #include "detect/label.h"
 #include "detect/stacks/stack.h"
 
+#include <algorithm>
 #include <set>
 
 namespace nl::detect {
@@ -24,9 +26,18 @@ constexpr const char* kSecretsTemplate =
 {{ end }}{{ end }})";
 
 /// Maps labels to paths. The volume for /var/lib/data of the job "shop" is "shop_var-lib-data".
-StringMap volume_labels(const Application& application) {
+StringMap volume_labels(const Application& application, const DeployOptions& options) {
     StringMap out;
+    // These labels make a new volume take over what the running container has at that path.
+    for (const std::string& entry : options.image_volumes) {
+        if (entry.starts_with(':')) {
+            out[compose::anonymous_volume_label("", entry.substr(1))] = entry.substr(1);
+        }
+    }
     for (const std::string& path : application.volumes) {
+        if (std::ranges::count(options.image_volumes, ":" + path) > 0) {
+            continue;
+        }
         std::string label = as_label(path);
         if (label.empty() || out.contains(label)) {
             label = as_label(fmt::format("{:08x}-{}", crc32c(path), label));
@@ -39,7 +50,9 @@ StringMap volume_labels(const Application& application) {
 class JobFileWriter {
 public:
     JobFileWriter(const Application& application, const DeployOptions& options)
-        : application_(application), options_(options) {}
+        : application_(application),
+          options_(options),
+          volumes_(volume_labels(application, options)) {}
 
     void write(HclBody& job) const {
         add_meta(job);
@@ -58,20 +71,20 @@ public:
             compose::add_web_service(group, options_.name, "http", hosts(), application_.health);
         }
         if (!is_periodic()) {
-            const bool overlaps = listens && !has_fixed_port() && application_.volumes.empty();
+            const bool overlaps = listens && !has_fixed_port() && volumes_.empty();
             compose::set_replacement(group.block("update"), overlaps);
             if (overlaps) {
                 compose::add_spare_instances(group);
             }
         }
-        for (const auto& [label, path] : volume_labels(application_)) {
+        for (const auto& [label, path] : volumes_) {
             compose::add_created_volume(group, label, {options_.name + "_" + label});
         }
         add_task(group.block("task", {part}), application_.command, listens);
         for (const auto& [name, command] : application_.workers) {
             const std::string label = name == part ? name + "-worker" : name;
             // Workers that share a volume must run on its node, and stop with the other writers.
-            HclBody& owner = application_.volumes.empty() ? add_worker_group(job, label) : group;
+            HclBody& owner = volumes_.empty() ? add_worker_group(job, label) : group;
             add_task(owner.block("task", {label}), command, false);
         }
     }
@@ -170,7 +183,7 @@ private:
                 "memory",
                 fmt::format("{} # MB; the task is killed if it uses more", application_.memory_mb)
             );
-        for (const auto& [label, path] : volume_labels(application_)) {
+        for (const auto& [label, path] : volumes_) {
             compose::add_volume_mount(task, label, path, false);
         }
         for (const std::string& database : options_.databases) {
@@ -244,6 +257,7 @@ private:
 
     const Application& application_;
     const DeployOptions& options_;
+    const StringMap volumes_;
 };
 
 }  // namespace

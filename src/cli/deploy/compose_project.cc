@@ -103,6 +103,18 @@ compose::Deployment deployment_of_project(
     return out;
 }
 
+bool are_volumes_allowed(Api& api) {
+    const Value nodes = api.get_for_display({"nodes"});
+    std::set<bool> found;
+    for (const Doc node : Doc(nodes).list()) {
+        const Doc docker = node["Drivers"]["docker"];
+        if (docker["Detected"].flag() && node["Status"].text() == "ready") {
+            found.insert(!docker["Attributes"]["driver.docker.volumes.enabled"].is_null());
+        }
+    }
+    return found.contains(true) && !found.contains(false);
+}
+
 /// `name` is empty if the compose file chooses it.
 Result<void> run_conversion(
     const Context& context,
@@ -125,6 +137,7 @@ Result<void> run_conversion(
     };
     compose::World world = world_of_project(context, project);
     world.environment = options.environment;
+    world.allows_volumes = [&project] { return project.are_volumes_allowed; };
     NL_TRY(project.result, compose::import_project(request, world));
     return {};
 }
@@ -431,6 +444,7 @@ Result<void> convert_compose_project(
         project.job
     );
     const bool is_deployed = !project.registered.is_null();
+    project.are_volumes_allowed = are_volumes_allowed(api);
     // A preview never gets the main job's secrets.
     if (is_deployed && !context.flags().given("preview")) {
         NL_TRY(project.stored, read_stored_inputs(api, project.job));

@@ -51,6 +51,8 @@ struct ComposeProject {
     bool lacks_docker_resolver{};
     /// The -f, -profile and -env-file that this preview was given, now or earlier; empty if none.
     std::string preview_flags{};
+    /// True if every node with Docker allows its volumes and host paths.
+    bool are_volumes_allowed{};
 };
 
 /// Returns the value of -preview, or else the current git branch; empty if there is none.

@@ -2,6 +2,7 @@
 
 #include "base/strings.h"
 #include "cli/backup/backup.h"
+#include "cli/deploy/engine_query.h"
 #include "cli/deploy/postgres_upgrade.h"
 #include "cli/deploy/preview.h"
 #include "cli/deploy/project_files.h"
@@ -20,6 +21,9 @@ namespace nl::cli {
 namespace {
 
 constexpr std::size_t kDatabaseNameMax = 63;
+/// The plain tag moves to each new Debian release, whose collations can corrupt existing indexes.
+constexpr const char* kPostgresImage = "postgres:17-trixie";
+constexpr const char* kPlainPostgresImage = "postgres:17";
 constexpr std::int64_t kDatabaseBackupsRetained = 14;
 
 /// The image reads the password only when it creates the database. Loopback clients need none.
@@ -84,7 +88,7 @@ public:
             (before_.is_null() || stocked.error().code != ErrorCode::PermissionDenied)) {
             return stocked;
         }
-        NL_TRY(Value job, load_job(directory, name));
+        NL_TRY(Value job, load_job(directory, name, has_data));
         NL_TRY_VOID(check_postgres_versions(context_, api_, job, before_));
         const bool adopts_data = before_.is_null() && has_data;
         NL_TRY_VOID(run(std::move(job)));
@@ -151,7 +155,43 @@ private:
         return {};
     }
 
-    Result<Value> load_job(const std::string& directory, const std::string& name) {
+    /// Existing data keeps the image of earlier releases, and so do nodes that may have no
+    /// registry.
+    Result<std::string> choose_image(bool has_data) {
+        if (has_data || kind_.name != "postgres") {
+            return kPlainPostgresImage;
+        }
+        const Value::List names{Value(kPostgresImage), Value(kPlainPostgresImage)};
+        NL_TRY(
+            const Value answers, or_empty_if_rejected(ask_engines(api_, id_, {{"Images", names}}))
+        );
+        bool was_loaded = false;
+        for (const Doc node : Doc(answers)["Nodes"].list()) {
+            if (!node["Images"][kPostgresImage].is_null()) {
+                return kPostgresImage;
+            }
+            // The containerd image store gives a loaded image its ID as a digest.
+            const Doc plain = node["Images"][kPlainPostgresImage];
+            const auto is_own = [&](Doc digest) {
+                return digest.text().ends_with(plain["ID"].text());
+            };
+            was_loaded |= !plain.is_null() && std::ranges::all_of(plain["Digests"].list(), is_own);
+        }
+        if (was_loaded) {
+            print_progress(
+                context_,
+                fmt::format(
+                    "The database uses the nodes' {}. Never replace that image with one for "
+                    "another "
+                    "Debian release, whose collations differ.",
+                    kPlainPostgresImage
+                )
+            );
+        }
+        return was_loaded ? kPlainPostgresImage : kPostgresImage;
+    }
+
+    Result<Value> load_job(const std::string& directory, const std::string& name, bool has_data) {
         const std::string original = fmt::format("{}-{}", name, kind_.name);
         file_.name = original + std::string(kJobFileSuffix);
         const std::string path = directory + "/" + file_.name;
@@ -161,7 +201,8 @@ private:
             // Today's template could undo the user's changes, or have another major version.
             return before_;
         } else {
-            NL_TRY(file_.text, database_job_text(name, kind_.name, is_private()));
+            NL_TRY(const std::string image, choose_image(has_data));
+            NL_TRY(file_.text, database_job_text(name, kind_.name, is_private(), image));
             // The file is production's too.
             NL_TRY_VOID(
                 is_preview() ? Result<void>() : io::write_file_atomic(path, file_.text, 0644)
@@ -351,11 +392,12 @@ bool is_database_job_file(std::string_view text) {
 }
 
 Result<std::string> database_job_text(
-    const std::string& application, std::string_view kind, bool is_private
+    const std::string& application, std::string_view kind, bool is_private, const std::string& image
 ) {
     const DatabaseKind& database = *find_database_kind(kind);
     StringMap values{
         {"owner", application},
+        {"image", image},
         {"job", fmt::format("{}-{}", application, kind)},
         {"port", detect::database_url(kind).port},
         {"check", database.check},

@@ -13,9 +13,9 @@ Result<void> check_database_kind(std::string_view kind);
 /// Returns true if the text is a job file from database_job_text().
 bool is_database_job_file(std::string_view text);
 
-/// Generates the database's job file. `kind` must be valid.
+/// Generates the database's job file. `kind` must be valid. `image` is that of PostgreSQL.
 Result<std::string> database_job_text(
-    const std::string& application, std::string_view kind, bool is_private
+    const std::string& application, std::string_view kind, bool is_private, const std::string& image
 );
 /// Returns the contents of a file in templates/. The build generates this function.
 std::string_view deploy_template(std::string_view name);

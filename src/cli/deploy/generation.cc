@@ -532,6 +532,25 @@ Result<void> complete_project(
                                                  : rewrite_job_file(context, project);
 }
 
+Result<void> keep_image_volumes(
+    const Context& context, const std::vector<std::string>& paths, GeneratedProject& project
+) {
+    for (const std::string& path : paths) {
+        // A single image has no service's name before the colon.
+        detect::append_missing(project.options.image_volumes, {":" + path});
+        print_progress(
+            context,
+            fmt::format(
+                "The image has VOLUME {}, so {} keeps its files in a volume.",
+                path,
+                project.file.name
+            )
+        );
+    }
+    project.is_changed = true;
+    return rewrite_job_file(context, project);
+}
+
 std::string given_compose_flag(const Context& context) {
     for (const auto& entry : kComposeFlags) {
         if (context.flags().given(entry.first)) {
@@ -628,7 +647,9 @@ Result<void> adopt_image_settings(
     detect::Application& application = project.application;
     // A volume would also preserve code that the Dockerfile copies there, so the user decides.
     for (const std::string& path : image.volumes) {
-        if (project.is_changed && std::ranges::count(application.volumes, path) == 0) {
+        const bool is_kept = std::ranges::count(application.volumes, path) > 0 ||
+                             std::ranges::count(project.options.image_volumes, ":" + path) > 0;
+        if (project.is_changed && !is_kept) {
             context.ui().warn(fmt::format(
                 "The base image has VOLUME {0}, whose data is lost with each version. To keep it, "
                 "deploy with -volume {0}.",

@@ -80,6 +80,11 @@ Result<void> complete_project(
     const release::ImageVolumes& image_volumes,
     GeneratedProject& project
 );
+/// Gives a single image a volume for each of the paths that it declares with VOLUME, and rewrites
+/// its job file.
+Result<void> keep_image_volumes(
+    const Context& context, const std::vector<std::string>& paths, GeneratedProject& project
+);
 /// Returns the flag among -f, -profile and -env-file that was given; empty if none was.
 std::string given_compose_flag(const Context& context);
 /// Regenerates an unedited Dockerfile that belongs to an edited job file.

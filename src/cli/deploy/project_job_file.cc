@@ -78,6 +78,13 @@ Result<void> check_no_second_writer(
     return {};
 }
 
+/// Replicas and workers could not share a volume for an image's VOLUME, and a scheduled run starts
+/// afresh.
+bool is_one_lasting_instance(Doc job, Doc registered) {
+    return tasks_of_job(job).size() == 1 && job["Periodic"].is_null() &&
+           registered["TaskGroups"].at(0)["Count"].integer() <= 1;
+}
+
 }  // namespace
 
 ProjectJobFile::ProjectJobFile(Context& context, Api& api, std::string directory)
@@ -237,6 +244,15 @@ Result<ImagePins> ProjectJobFile::complete(
         NL_TRY_VOID(complete_project(context_, api_, directory_, volumes, *generated_));
         return pins;
     }
+    if (generated_ && is_image_given(context_) && !volumes.unmounted.empty() &&
+        is_one_lasting_instance(job, registered)) {
+        std::vector<std::string> paths;
+        for (const std::string& volume : volumes.unmounted) {
+            paths.push_back(volume.substr(volume.find(':') + 1));
+        }
+        NL_TRY_VOID(keep_image_volumes(context_, paths, *generated_));
+        return pins;
+    }
     // Pinning an image that already runs would by itself restart the job, and empty them.
     for (const Doc task :
          volumes.unmounted.empty() ? std::vector<Doc>() : tasks_of_job(registered)) {
@@ -263,7 +279,8 @@ Result<release::ImageVolumes> ProjectJobFile::gather_image_volumes(Doc job, cons
         std::optional<std::vector<std::string>> paths;
         if (pins.contains(image)) {
             paths = pins.at(image).volumes;
-        } else if (project() != nullptr && image.starts_with(api::kImageHost)) {
+        } else if ((project() != nullptr || (generated_ && is_image_given(context_))) &&
+                   image.starts_with(api::kImageHost)) {
             NL_TRY(const detect::DockerfileInfo declared, inspect_image(api_, image));
             paths = declared.volumes;
         }
@@ -367,22 +384,6 @@ Result<LocalValues> ProjectJobFile::local_values(const std::string& name, Doc jo
     return out;
 }
 
-/// Compose's ports listen on every address, so a local proxy would lose the service.
-void ProjectJobFile::warn_of_fixed_ports(Doc job) const {
-    for (const Doc group : job["TaskGroups"].list()) {
-        for (const Doc port : group["Networks"].at(0)["ReservedPorts"].list()) {
-            if (port["HostNetwork"].text() != "loopback") {
-                context_.ui().warn(fmt::format(
-                    "Port {0} listens only on the node's main address. For a proxy that calls "
-                    "127.0.0.1, write \"127.0.0.1:{0}:{1}\" in ports.",
-                    port["Value"].integer(),
-                    port[port["To"].integer() > 0 ? "To" : "Value"].integer()
-                ));
-            }
-        }
-    }
-}
-
 void ProjectJobFile::print_notes(Doc job) const {
     if (project() != nullptr && !project()->remembered.empty()) {
         print_progress(
@@ -411,9 +412,6 @@ void ProjectJobFile::print_notes(Doc job) const {
     }
     for (const std::string& note : generated_->application.notes) {
         context_.ui().warn(note);
-    }
-    if (project() != nullptr && project()->registered.is_null()) {
-        warn_of_fixed_ports(job);
     }
     // Only the web service belongs to a group, and not to a task.
     const auto has_web_service = [](Doc group) { return !group["Services"].list().empty(); };

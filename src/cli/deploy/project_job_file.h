@@ -71,7 +71,6 @@ private:
     /// Returns the Dockerfile's VOLUMEs at which the job mounts nothing.
     std::vector<std::string> unmounted_volumes(Doc job) const;
     Result<release::ImageVolumes> gather_image_volumes(Doc job, const ImagePins& pins) const;
-    void warn_of_fixed_ports(Doc job) const;
 
     Context& context_;
     Api& api_;

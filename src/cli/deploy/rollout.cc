@@ -311,17 +311,24 @@ private:
             });
             if (is_blocked && placed > 0 && placed < group["Count"].integer() &&
                 group["Type"].text_or(Doc(job_)["Type"].text()) == "service") {
+                // An update also needs room for the canaries that have none so far.
+                const auto canaries = std::ranges::count_if(allocs_, [&](const auto& alloc) {
+                    return alloc.group == name && alloc.is_live() && alloc.is_canary;
+                });
+                const std::int64_t unplaced_canaries =
+                    std::max<std::int64_t>(group["Update"]["Canary"].integer() - canaries, 0);
                 return fmt::format(
                     "group {2} has a count of {1}, but no node can run more than the {0} that it "
                     "has "
-                    "({3}). Add a node, or lower the count with `nomad-lite job scale {4} {5} {0}` "
+                    "({3}). Add a node, or lower the count with `nomad-lite job scale {4} {5} {6}` "
                     "and deploy again",
                     placed,
                     group["Count"].integer(),
                     name,
                     why,
                     shell_word(deployed_.job),
-                    shell_word(name)
+                    shell_word(name),
+                    std::max<std::int64_t>(placed - unplaced_canaries, 1)
                 );
             }
         }

@@ -1,9 +1,12 @@
 #include "cli/deploy/service_additions.h"
 
 #include "cli/deploy/engine_query.h"
+#include "cli/deploy/job_adjustments.h"
 #include "cli/deploy/provenance.h"
 #include "cli/deploy/release_facts.h"
 #include "hcl/syntax/parser.h"
+#include "model/deploy_marks.h"
+#include "model/job/localhost_ports.h"
 #include "release/gpus.h"
 #include "release/values.h"
 
@@ -19,6 +22,43 @@ Doc task_of_service(Doc job, const ComposeProject* project, const std::string& s
         }
     }
     return {};
+}
+
+/// Returns true if the group's instances are replaced in any case, or none runs.
+bool restarts_anyway(Doc group, Doc registered) {
+    const Doc running = find_by_name(registered["TaskGroups"], group["Name"].text());
+    const auto image_of = [](Doc task) {
+        const Value labels = driver_map_option(task, "labels");
+        return task["Config"]["image"].text() + Doc(labels)[model::kImageIdLabel].text();
+    };
+    const auto has_other_image = [&](Doc task) {
+        return image_of(task) != image_of(find_by_name(running["Tasks"], task["Name"].text()));
+    };
+    const auto fixed_ports = [](Doc one) {
+        std::set<std::int64_t> out;
+        for (const Doc port : one["Networks"].at(0)["ReservedPorts"].list()) {
+            out.insert(port["Value"].integer());
+        }
+        return out;
+    };
+    return registered["Stop"].flag() || fixed_ports(group) != fixed_ports(running) ||
+           std::ranges::any_of(group["Tasks"].list(), has_other_image);
+}
+
+/// The mark replaces a group's instances, so one that runs gets it only with another such change.
+void add_localhost_marks(Value& job, Doc registered, bool may_add) {
+    for (Value* group : member_objects(job, "TaskGroups")) {
+        const Doc own(*group);
+        const Doc running = find_by_name(registered["TaskGroups"], own["Name"].text());
+        const bool has_open_port =
+            std::ranges::any_of(own["Networks"].at(0)["ReservedPorts"].list(), [](Doc port) {
+                return port["HostNetwork"].text() != "loopback";
+            });
+        if (!running["Meta"][model::kLocalhostPortsMeta].is_null() ||
+            (may_add && has_open_port && restarts_anyway(own, registered))) {
+            member_object(*group, "Meta")[model::kLocalhostPortsMeta] = "true";
+        }
+    }
 }
 
 bool reserves_device(Doc task) {
@@ -85,6 +125,7 @@ std::vector<const hcl::Block*> nested_blocks(
 std::vector<std::string> add_overrides(
     Value& job, const ComposeProject& project, Doc registered, const StringMap& stored
 ) {
+    add_localhost_marks(job, registered, true);
     const std::string id = Doc(job)["ID"].text();
     std::set<std::string> declared;
     for (const compose::Secret& secret : project.result.secrets) {
@@ -169,6 +210,7 @@ Result<bool> has_added_gpu(Api& api, Doc job, Doc task) {
 }
 
 void keep_service_additions(Value& job, Doc registered) {
+    add_localhost_marks(job, registered, false);
     for (Value* task : mutable_tasks(job)) {
         const Doc old = task_of_service(registered, nullptr, Doc(*task)["Name"].text());
         for (const Doc file : old["Templates"].list()) {

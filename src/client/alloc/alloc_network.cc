@@ -1,7 +1,9 @@
 // Creates an allocation's network once its directory exists, and removes it when it terminates.
 #include "base/in_progress.h"
 #include "client/alloc/alloc_runner.h"
+#include "client/environment/localhost_ports.h"
 #include "client/lifecycle/task_events.h"
+#include "model/job/localhost_ports.h"
 
 #include <algorithm>
 #include <utility>
@@ -44,8 +46,12 @@ void AllocRunner::coordinate_network(RunnerContext& c) {
     network_ticket_ = c.tickets.issue(alloc_->id);
     SetUpNetwork work;
     work.network = expanded_network(c);
-    if (alloc_->allocated_resources && alloc_->allocated_resources->shared) {
-        work.ports = alloc_->allocated_resources->shared->ports;
+    work.ports = ports_to_map(*alloc_, *group_);
+    if (work.network.mode != "bridge") {
+        // A CNI plugin would also map a loopback port that is taken.
+        std::erase_if(work.ports, [](const model::AllocatedPortMapping& port) {
+            return port.label.starts_with(model::kLocalhostPortPrefix);
+        });
     }
     for (const auto& runner : tasks_) {
         if (runner->task().driver == "docker") {

@@ -1,6 +1,7 @@
 // How the task joins its allocation's network: namespace, ports, names.
 
 #include "base/strings.h"
+#include "client/environment/localhost_ports.h"
 #include "client/hooks/task_hooks.h"
 #include "overlay/jobs.h"
 
@@ -88,11 +89,8 @@ public:
                 network.dns->servers = c.network->status.dns->servers;
             }
         }
-        if (c.alloc.allocated_resources && c.alloc.allocated_resources->shared) {
-            for (const model::AllocatedPortMapping& port :
-                 c.alloc.allocated_resources->shared->ports) {
-                network.ports.push_back({port.label, port.value, port.to, port.host_ip, false});
-            }
+        for (const model::AllocatedPortMapping& port : ports_to_map(c.alloc, c.group)) {
+            network.ports.push_back({port.label, port.value, port.to, port.host_ip, false});
         }
         // Ports of a network that the task itself asks for, as older jobs do.
         if (c.alloc.allocated_resources) {

@@ -32,6 +32,8 @@ struct World {
     std::function<void(const std::string& path, const std::string& text)> on_env_file{};
     /// The environment that is deployed; empty for production. See compose/environment.h.
     std::string environment{};
+    /// Returns true if all nodes are known to allow Docker's volumes and host paths. May be empty.
+    std::function<bool()> allows_volumes{};
 };
 
 /// Reads a text file and decodes it to UTF-8. Errors include the file's name.

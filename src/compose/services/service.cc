@@ -511,8 +511,23 @@ private:
                 own.put(one.name, one.text);
             }
         }
+        Variables from_files;
+        NL_TRY_VOID(read_env_files(own, from_files));
         Variables all;
-        NL_TRY_VOID(read_env_files(own, all));
+        for (const auto& [name, value] : from_files.pairs()) {
+            const Node* written = environment == nullptr ? nullptr : environment->find(name);
+            if (written == nullptr || written->kind != Node::Kind::Null) {
+                all.put(name, value);
+                continue;
+            }
+            draft_.note(
+                *written,
+                "{}: {} has no value in environment, which unsets the value from env_file; to keep "
+                "that value, remove it from environment",
+                service_.name,
+                name
+            );
+        }
         for (const auto& [name, value] : own.pairs()) {
             all.put(name, value);
         }

@@ -1,10 +1,12 @@
 #include "drivers/network/bridge.h"
 
 #include "base/codec.h"
+#include "drivers/connection/loopback_port.h"
 #include "drivers/network/bridge_links.h"
 #include "drivers/network/firewall.h"
 #include "io/files.h"
 #include "io/log.h"
+#include "model/job/localhost_ports.h"
 
 #include <algorithm>
 #include <cctype>
@@ -149,6 +151,11 @@ Result<void> add_forwards(
                 port.value,
                 inside
             );
+        }
+        // The rule would take the connections from the program that has the port.
+        if (port.label.starts_with(model::kLocalhostPortPrefix) &&
+            !is_loopback_port_free(port.value)) {
+            continue;
         }
         if (host.empty() || host.contains(':') == address.contains(':')) {
             out.forwards.push_back({host, port.value, address, inside});

@@ -1,5 +1,5 @@
 config {
-  image    = "postgres:17" # another major version cannot read these data files
+  image    = "@image@" # another major version cannot read these data files
   init     = true # PostgreSQL takes the death of an orphan that it inherits for a crash
   ports    = ["db"]
   shm_size = 268435456

@@ -2,7 +2,9 @@
 
 #include "base/value_access.h"
 #include "drivers/connection/http.h"
+#include "drivers/connection/loopback_port.h"
 #include "drivers/engine/options/create.h"
+#include "model/job/localhost_ports.h"
 
 #include <algorithm>
 
@@ -52,6 +54,10 @@ Result<Published> published_ports(const client::TaskSpec& task, const ContainerC
     for (const std::string& label : c.ports) {
         NL_TRY(const client::TaskPort* port, find(label));
         out.add(*port, port->to > 0 ? port->to : port->value);
+        const auto local = find(std::string(model::kLocalhostPortPrefix) + label);
+        if (local && is_loopback_port_free(port->value)) {
+            out.add(**local, port->to > 0 ? port->to : port->value);
+        }
     }
     for (const auto& [label, inside] : c.port_map) {
         NL_TRY(const client::TaskPort* port, find(label));

@@ -1,0 +1,10 @@
+#pragma once
+
+#include <cstdint>
+
+namespace nl::drivers {
+
+/// Returns true if a server could listen on this port of 127.0.0.1 now, with TCP and with UDP.
+bool is_loopback_port_free(std::int64_t port);
+
+}  // namespace nl::drivers
