@@ -89,6 +89,17 @@ api::StoreObservation observe_store(
     return out;
 }
 
+std::string disk_identity(const std::string& path, const api::StoreIdentity& identity) {
+    // Every disk gets the current mark, but only those that were in use before have earlier ones.
+    std::vector<std::string> names = io::list_directory(path).value_or(std::vector<std::string>());
+    std::ranges::sort(names);
+    std::string out = identity.new_mark;
+    for (const std::string& name : names) {
+        out += name.starts_with("_store-") && name != identity.new_mark ? " " + name : "";
+    }
+    return out;
+}
+
 Result<void> require_own_store(
     const api::StoreObservation& seen, const api::StoreIdentity& identity
 ) {

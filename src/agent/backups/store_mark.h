@@ -24,6 +24,10 @@ api::StoreObservation observe_store(
     StoreUse use
 );
 
+/// Returns a text that differs among the disks that have been accepted as the store, and that a
+/// backup does not change. It starts with `identity.new_mark`.
+std::string disk_identity(const std::string& path, const api::StoreIdentity& identity);
+
 /// Errors: FailedPrecondition, with the way out, if the directory is not the store.
 Result<void> require_own_store(
     const api::StoreObservation& seen, const api::StoreIdentity& identity

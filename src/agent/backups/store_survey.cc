@@ -68,6 +68,24 @@ Result<Map<std::vector<std::string>>> missing_backups(
     return recorded;
 }
 
+void record_listing(
+    const std::vector<std::string>& missing, const std::string& disk, api::BackupRecord& record
+) {
+    // Another configuration is a new store, in which the volumes do need their backups.
+    const bool is_rotation = disk != record.listed_disk && !disk.empty() &&
+                             record.listed_disk.starts_with(disk.substr(0, disk.find(' ')));
+    if (is_rotation) {
+        record.on_other_disks = missing;
+    } else if (disk != record.listed_disk) {
+        record.on_other_disks.clear();
+    }
+    std::erase_if(record.on_other_disks, [&](const std::string& id) {
+        return std::ranges::count(missing, id) == 0;
+    });
+    record.missing = missing;
+    record.listed_disk = disk;
+}
+
 }  // namespace
 
 StoreSurvey::~StoreSurvey() {
@@ -110,26 +128,34 @@ void StoreSurvey::start(const api::Context& context, bool is_complete) {
         return;
     }
     config->prefix = api::restic_store_prefix(config->prefix);
-    std::packaged_task<Result<Backups>()> list(
+    std::packaged_task<Result<Listing>()> list(
         [store = *config,
          path = is_bucket_ ? std::string() : directory->second,
          data_dir = data_dir_,
          wanted = *identity,
          all = std::move(recorded),
-         flag = is_cancelled_]() -> Result<Backups> {
+         flag = is_cancelled_]() -> Result<Listing> {
             const auto is_cancelled = [flag] { return flag->load(); };
             if (path.empty()) {
                 NL_TRY(const auto bucket, open_s3_store(store, is_cancelled, io::kS3RetryBriefly));
                 if (all.empty()) {
                     NL_TRY_VOID(bucket->list(kTestLocksDirectory));
                 }
-                return missing_backups(*bucket, all, false);
+                NL_TRY(Backups missing, missing_backups(*bucket, all, false));
+                return Listing{.missing = std::move(missing)};
             }
             // The wrong directory is reported by itself, and says nothing about the store.
             if (!observe_store(path, data_dir, wanted, StoreUse::Read).wrong_path.empty()) {
-                return Backups{};
+                return Listing{};
             }
-            return missing_backups(*drivers::open_output_directory(path, is_cancelled), all, true);
+            const std::string disk = disk_identity(path, wanted);
+            NL_TRY(
+                Backups missing,
+                missing_backups(*drivers::open_output_directory(path, is_cancelled), all, true)
+            );
+            // A listing during which the disk was swapped describes neither disk.
+            return disk == disk_identity(path, wanted) ? Listing{std::move(missing), disk}
+                                                       : Listing{};
         }
     );
     listing_ = list.get_future();
@@ -164,29 +190,32 @@ std::vector<api::Outcome> StoreSurvey::poll(const std::function<api::Context()>&
             return {};
         }
         problem.text = "the store does not respond, so its backups may not be there";
-    } else if (const auto missing = listing_.get(); !missing) {
+    } else if (const auto listing = listing_.get(); !listing) {
         due_ = io::now() + kFailedSurveyInterval;
-        problem.is_absent = missing.error().code == ErrorCode::NotFound;
+        problem.is_absent = listing.error().code == ErrorCode::NotFound;
         problem.text = fmt::format(
             "the store {}: {}",
             problem.is_absent ? "is absent" : "cannot be listed",
-            missing.error().message
+            listing.error().message
         );
     } else {
         // A backup that is missing has a condition, which should end soon after its return.
-        const bool lacks_any =
-            std::ranges::any_of(*missing, [](const auto& entry) { return !entry.second.empty(); });
+        const bool lacks_any = std::ranges::any_of(listing->missing, [](const auto& entry) {
+            return !entry.second.empty();
+        });
         const Duration interval = !is_bucket_ ? kDirectorySurveyInterval
                                   : lacks_any ? kBucketProbeInterval
                                               : kBucketSurveyInterval;
         due_ = is_complete_ ? io::now() + interval : due_;
-        for (const auto& [repository, ids] : *missing) {
+        for (const auto& [repository, ids] : listing->missing) {
             if (const auto known = api::backup_record(context, repository);
-                known && known->missing != ids) {
+                known && (known->missing != ids || known->listed_disk != listing->disk)) {
                 writes.push_back(api::change_backup_record(
                     make_context(),
                     repository,
-                    [lacking = ids](api::BackupRecord& record) { record.missing = lacking; },
+                    [lacking = ids, disk = listing->disk](api::BackupRecord& record) {
+                        record_listing(lacking, disk, record);
+                    },
                     [](const api::Context& c) -> api::Outcome {
                         return api::write_empty(c.state.index());
                     }

@@ -29,6 +29,11 @@ public:
 private:
     /// The IDs of backups, by repository.
     using Backups = Map<std::vector<std::string>>;
+    struct Listing {
+        Backups missing{};
+        /// The disk_identity() of a directory.
+        std::string disk{};
+    };
 
     /// Unless `is_complete`, it makes one request, which shows only whether the bucket is there.
     void start(const api::Context& context, bool is_complete);
@@ -47,8 +52,8 @@ private:
     /// The api::backup_records_index() and the api::scrub_request_time() that were last seen.
     Index records_;
     std::int64_t request_time_{};
-    /// Valid while the store is being listed. The result has the missing backups.
-    std::future<Result<Backups>> listing_;
+    /// Valid while the store is being listed.
+    std::future<Result<Listing>> listing_;
     std::shared_ptr<std::atomic<bool>> is_cancelled_ = std::make_shared<std::atomic<bool>>(false);
 };
 

@@ -143,8 +143,10 @@ void add_unusable_backup(
     const bool is_expected =
         is_scheduled || is_in_cluster_backups || series.backup_time > store_version(context.state);
     if (is_missing(record, series.backup_id)) {
+        const bool is_rotated_out = std::ranges::count(record.on_other_disks, series.backup_id) > 0;
         add("/missing",
-            is_expected ? "the store lacks its last backup, " + series.backup_id : "",
+            is_expected && !is_rotated_out ? "the store lacks its last backup, " + series.backup_id
+                                           : "",
             "Back up again: " + back_up);
     } else if (!series.damage.empty()) {
         add("/damage",

@@ -143,6 +143,10 @@ struct BackupRecord {
     std::vector<std::string> missing{};
     /// Empty until state::has_backup_verification().
     ScrubRecord scrub{};
+    /// The agent::disk_identity() of the directory that the leader last listed.
+    std::string listed_disk{};
+    /// The part of `missing` that this disk already lacked when it was rotated in.
+    std::vector<std::string> on_other_disks{};
     NL_FIELDS(
         BackupRecord,
         (1, series),
@@ -154,7 +158,9 @@ struct BackupRecord {
         (7, copied_archive),
         (8, packs),
         (9, missing),
-        (10, scrub)
+        (10, scrub),
+        (11, listed_disk),
+        (12, on_other_disks)
     )
 };
 

@@ -41,6 +41,10 @@ def advice(agent):
     return [one["Verdict"]["Help"] for one in agent.api().get("/v1/overview")["Problems"] or [] if one["ID"] == "store"]
 
 
+def wait_for_listing_without_last_backup(agent):
+    until("the listing", lambda: "lacks the last backup" in shell(agent, "nomad-lite volume status files"), 60)
+
+
 def test_an_empty_mount_point_takes_no_backup_until_it_is_accepted(tmp_path):
     with Cluster() as cluster:
         agent = with_first_backup(cluster, tmp_path)
@@ -51,12 +55,15 @@ def test_an_empty_mount_point_takes_no_backup_until_it_is_accepted(tmp_path):
         assert sorted(one.name for one in (tmp_path / "store").rglob("*")) == [".images", "_backups"]
         # The leader may record a look from before the unmount, which clears the condition until its next one.
         shell(agent, re.search("echo .*", until("the condition", lambda: advice(agent))[0])[0])
+        wait_for_listing_without_last_backup(agent)
         shell(agent, BACK_UP)
         assert not advice(agent)
 
         # Both disks can now be rotated.
         (tmp_path / "store").rename(tmp_path / "second")
         (tmp_path / "share").rename(tmp_path / "store")
+        wait_for_listing_without_last_backup(agent)
+        assert not agent.api().get("/v1/overview")["Problems"]
         shell(agent, "nomad-lite volume restore -replace files")
         shell(agent, BACK_UP)
         unmount(tmp_path)
