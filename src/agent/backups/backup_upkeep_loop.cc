@@ -6,6 +6,7 @@
 #include "api/backups/backup_upkeep.h"
 #include "api/backups/store_identity.h"
 #include "api/handling/writing.h"
+#include "api/runs/orphaned_outputs.h"
 #include "io/clock.h"
 #include "io/log.h"
 
@@ -18,6 +19,8 @@ constexpr Duration kUpkeepInterval = seconds(1);
 /// Looking for a due scrub decrypts the records of all volumes.
 constexpr Duration kScrubCheckInterval = seconds(5);
 constexpr Duration kStoreWatchInterval = seconds(5);
+/// Each round lists all stored outputs.
+constexpr Duration kOutputExpiryInterval = hours(1);
 
 }  // namespace
 
@@ -35,6 +38,7 @@ void BackupUpkeepLoop::tick() {
     if (pump_.backend().leader().self && *writes_ == 0) {
         look_after_volumes();
         start_due_scrub();
+        expire_outputs();
         for (api::Outcome& write : survey_.poll([this] { return pump_.backend().context(); })) {
             carry_out("the store", std::move(write));
         }
@@ -69,6 +73,25 @@ void BackupUpkeepLoop::start_due_scrub() {
     if (auto write = api::next_scrub(context)) {
         carry_out("the store", std::move(*write));
     }
+}
+
+void BackupUpkeepLoop::expire_outputs() {
+    const api::Context context = pump_.backend().context();
+    const Index index = context.state ? api::output_expiry_index(context.state) : Index{};
+    if (index == Index{} ||
+        (std::exchange(expiry_index_, index) == index && io::now() < next_expiry_)) {
+        return;
+    }
+    next_expiry_ = io::now() + kOutputExpiryInterval;
+    // It can take long, so it does not count among the writes that backups wait for.
+    const auto finish = [](const api::Response& reply) {
+        if (reply.status != 200) {
+            io::log_warn("server", "cannot delete expired outputs: {}", reply.body);
+        }
+    };
+    pump_.carry_out(
+        api::expire_orphaned_outputs(context), {.sink = std::make_shared<BufferedResponse>(finish)}
+    );
 }
 
 void BackupUpkeepLoop::carry_out(const std::string& subject, api::Outcome write) {

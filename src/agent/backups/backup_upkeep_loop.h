@@ -24,6 +24,7 @@ private:
     void tick();
     void look_after_volumes();
     void start_due_scrub();
+    void expire_outputs();
     /// Notices when a directory store disappears or returns between backups.
     void watch_store();
     void carry_out(const std::string& subject, api::Outcome write);
@@ -37,6 +38,9 @@ private:
     /// When to look for a due scrub, unless api::backup_records_index() changes earlier.
     Instant next_scrub_check_;
     Index scrub_check_index_;
+    /// When to delete expired outputs, unless api::output_expiry_index() changes earlier.
+    Instant next_expiry_;
+    Index expiry_index_;
     StoreSurvey survey_{host_volumes_, data_dir_};
     /// The number of writes in flight. Their callbacks may outlive this object.
     std::shared_ptr<std::atomic<int>> writes_ = std::make_shared<std::atomic<int>>(0);

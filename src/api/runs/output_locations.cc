@@ -16,27 +16,6 @@
 namespace nl::api {
 namespace {
 
-/// Returns a node that can reach the store, preferring the local node. Errors: Unavailable.
-Result<Uuid> node_for(const OutputStoreConfig& store, const Context& c) {
-    Uuid found;
-    for (const model::Node& node : c.state.nodes()) {
-        const bool reaches = node.status == model::NodeStatus::Ready &&
-                             (store.kind != "volume" || node.host_volumes.contains(store.volume));
-        if (reaches && (found.is_nil() || node.id == c.agent->node_id)) {
-            found = node.id;
-        }
-    }
-    if (found.is_nil()) {
-        return fail(
-            ErrorCode::Unavailable,
-            "no ready node can reach the output store{}",
-            store.kind == "volume" ? fmt::format(": none has the host volume \"{}\"", store.volume)
-                                   : ""
-        );
-    }
-    return found;
-}
-
 /// Includes the runs of the job's children, even garbage-collected ones.
 std::set<Uuid> nodes_with_outputs(std::string_view prefix, const Context& c) {
     const std::size_t slash = std::min(prefix.find('/'), prefix.size());
@@ -165,6 +144,26 @@ Response permit_response(const protocol::OutputPermit& permit) {
 
 }  // namespace
 
+Result<Uuid> node_for_store(const OutputStoreConfig& store, const Context& c) {
+    Uuid found;
+    for (const model::Node& node : c.state.nodes()) {
+        const bool reaches = node.status == model::NodeStatus::Ready &&
+                             (store.kind != "volume" || node.host_volumes.contains(store.volume));
+        if (reaches && (found.is_nil() || node.id == c.agent->node_id)) {
+            found = node.id;
+        }
+    }
+    if (found.is_nil()) {
+        return fail(
+            ErrorCode::Unavailable,
+            "no ready node can reach the output store{}",
+            store.kind == "volume" ? fmt::format(": none has the host volume \"{}\"", store.volume)
+                                   : ""
+        );
+    }
+    return found;
+}
+
 Outcome find_outputs(
     std::string prefix, const Context& context, WithOutputs then, std::string location
 ) {
@@ -175,7 +174,7 @@ Outcome find_outputs(
     if (store->kind == protocol::kStoreOfNodes) {
         return search_nodes(std::move(prefix), std::move(location), context, std::move(then));
     }
-    const auto node = node_for(*store, context);
+    const auto node = node_for_store(*store, context);
     if (!node) {
         return then(context, std::unexpected(node.error()));
     }
@@ -214,7 +213,7 @@ Result<WaitNode> output_read_call(
     }
     NL_TRY(const OutputStoreConfig store, output_store(context));
     WaitNode call;
-    NL_TRY(call.node, node_for(store, context));
+    NL_TRY(call.node, node_for_store(store, context));
     call.patience = kNodePatience;
     query.grant = grant_outputs(store, prefix, context.wall);
     call.request.method = protocol::kOutputRead;

@@ -21,6 +21,9 @@ struct FoundOutputs {
 };
 using WithOutputs = std::function<Outcome(const Context&, Result<FoundOutputs>&&)>;
 
+/// Returns a node that can reach the store, preferring the local node. Errors: Unavailable.
+Result<Uuid> node_for_store(const OutputStoreConfig& store, const Context& c);
+
 /// Lists the outputs under `prefix`, which has the form "NAMESPACE/JOB/". A `location`
 /// ("RUN/STEP/COPY") limits the search to one copy of a step.
 Outcome find_outputs(

@@ -1,5 +1,6 @@
 #include "api/runs/output_store.h"
 
+#include "api/runs/orphaned_outputs.h"
 #include "base/strings.h"
 #include "crypto/aws_signature.h"
 #include "crypto/hash.h"
@@ -22,6 +23,10 @@ Bytes proof_of(const OutputStoreConfig& store, const protocol::OutputGrant& gran
     return crypto::hmac_sha256(
         store.grant_key, fmt::format("{}\n{}", grant.expires.unix_ns, grant.prefix)
     );
+}
+
+Bytes removal_proof_of(const OutputStoreConfig& store, const protocol::OutputGrant& grant) {
+    return crypto::hmac_sha256(store.grant_key, "remove\n" + proof_of(store, grant));
 }
 
 /// The prefixes that a request may read and write. An empty prefix grants no access.
@@ -52,10 +57,13 @@ Result<OutputScope> scope_of(
     const auto denied = [] { return fail(ErrorCode::PermissionDenied, "Permission denied"); };
     if (access.alloc.is_nil()) {
         const protocol::OutputGrant& grant = access.grant;
-        const bool holds = !store.grant_key.empty() &&
-                           crypto::equal_secrets(proof_of(store, grant), grant.proof) &&
-                           context.wall < grant.expires && !grant.prefix.empty();
-        return holds ? Result<OutputScope>(OutputScope{grant.prefix, ""}) : denied();
+        const bool removes = crypto::equal_secrets(removal_proof_of(store, grant), grant.proof);
+        const bool holds =
+            !store.grant_key.empty() &&
+            (removes || crypto::equal_secrets(proof_of(store, grant), grant.proof)) &&
+            context.wall < grant.expires && !grant.prefix.empty();
+        return holds ? Result<OutputScope>(OutputScope{grant.prefix, removes ? grant.prefix : ""})
+                     : denied();
     }
     const auto alloc = context.state.alloc(access.alloc);
     if (!alloc || alloc->node_id() != node) {
@@ -132,6 +140,14 @@ protocol::OutputGrant grant_outputs(
 ) {
     protocol::OutputGrant out{std::move(prefix), now + kGrantLifetime, {}};
     out.proof = proof_of(store, out);
+    return out;
+}
+
+protocol::OutputGrant grant_output_removal(
+    const OutputStoreConfig& store, std::string prefix, WallTime now
+) {
+    protocol::OutputGrant out = grant_outputs(store, std::move(prefix), now);
+    out.proof = removal_proof_of(store, out);
     return out;
 }
 

@@ -185,6 +185,7 @@ void add_operator_store_commands(Registry& registry) {
         .help("Shows the storage configuration, without the secret key.")
         .example("operator store info")
         .flags(object_flags());
+    add_store_outputs_command(registry);
 }
 
 }  // namespace nl::cli

@@ -3,6 +3,7 @@
 #include "drivers/files/file_times.h"
 #include "drivers/files/task_paths.h"
 #include "drivers/outputs/output_files.h"
+#include "drivers/outputs/stored_jobs.h"
 #include "io/files.h"
 #include "io/unique_fd.h"
 #include "model/runs/omitted_links.h"
@@ -457,8 +458,20 @@ Result<void> Outputs::serve(
     } else {
         NL_TRY(store, open_output_store(store_options(), requester));
     }
+    if (request.method == protocol::kOutputRemove && !query.here) {
+        return remove_stored_job(*store, query.grant.prefix, query.run);
+    }
+    if (request.method == protocol::kOutputRead && query.run.empty()) {
+        NL_TRY(const auto jobs, list_stored_jobs(*store, query.grant.prefix));
+        for (const protocol::StoredJob& job : jobs) {
+            if (!send(encode(job))) {
+                break;
+            }
+        }
+        return {};
+    }
     if (request.method == protocol::kOutputRemove) {
-        if (!query.here || query.run.empty() || model::has_dot_component(query.run)) {
+        if (query.run.empty() || model::has_dot_component(query.run)) {
             return fail(
                 ErrorCode::InvalidArgument, "the request does not specify a valid run on this node"
             );

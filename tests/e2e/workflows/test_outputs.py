@@ -1,4 +1,5 @@
 """Persistent step outputs, in a shared directory and in a real S3 store."""
+import contextlib
 import hashlib
 import json
 import os
@@ -294,3 +295,31 @@ def test_the_commands(agent, tmp_path):
     store.write_text('ftp {\n}\n', encoding="utf-8")
     refused = agent.cli("operator", "store", "apply", str(store), check=False)
     assert refused.returncode == 1 and "must contain exactly one block: nodes, volume or s3" in refused.stderr
+
+
+@pytest.mark.parametrize("kind", ["volume", "s3"])
+def test_the_outputs_of_jobs_that_are_gone_can_be_listed_deleted_and_left_to_expire(agent, tmp_path, kind):
+    def listed(*flags):
+        return {line.split()[1] for line in agent.cli("operator", "store", "outputs", *flags).stdout.splitlines() if line.startswith("default ")}
+
+    def store(name):
+        succeeded(run(agent, tmp_path, chain().replace('"flow"', f'"{name}"'), name))
+
+    gone, kept = f"gone-{kind}", f"kept-{kind}"
+    with S3Server(str(tmp_path)) if kind == "s3" else contextlib.nullcontext() as server:
+        use_s3(agent, server) if server else use_volume(agent)
+        store(gone)
+        store(kept)
+        (own := agent.shared / "default" / gone / "notes").parent.mkdir(parents=True, exist_ok=True)
+        own.write_text("not an output")
+        agent.cli("job", "stop", "-purge", gone)
+        assert gone in listed() and kept not in listed() and not listed("-older-than", "1d")
+        assert outputs(agent, gone), "listing deletes nothing"
+        agent.cli("operator", "store", "outputs", "-delete", "-yes")
+        assert not listed() and not outputs(agent, gone) and outputs(agent, kept) and own.exists()
+        store(gone)
+        agent.cli("job", "stop", "-purge", gone)
+        agent.cli("operator", "store", "outputs", "-expire-after", "1ms")
+        until("the outputs to expire", lambda: not listed())
+        agent.cli("operator", "store", "outputs", "-expire-after", "off")
+        assert outputs(agent, kept)
