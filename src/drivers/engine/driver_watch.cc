@@ -2,6 +2,7 @@
 
 #include "base/value_access.h"
 #include "drivers/engine/driver_task.h"
+#include "drivers/engine/log_audit.h"
 #include "drivers/engine/logs.h"
 #include "drivers/engine/stop_record.h"
 #include "drivers/processes/cgroup_controllers.h"
@@ -186,6 +187,19 @@ void EngineDriver::follow_logs(const std::shared_ptr<Task>& task) {
         files + "/log.position",
         kept.tty
     );
+    LogAudit audit(
+        engine_,
+        policy_.engine,
+        {kept.container, kept.tty, kept.max_files * kept.max_bytes},
+        sink,
+        task->cancel
+    );
+    const auto report = [&](const std::string& loss) {
+        if (!loss.empty()) {
+            sink.note(loss);
+            tell({{}, kept.id, client::DriverMessage{loss}});
+        }
+    };
     Duration pause = kFirstRetry;
     bool last = false;
     while (!task->cancel.cancelled()) {
@@ -205,6 +219,7 @@ void EngineDriver::follow_logs(const std::shared_ptr<Task>& task) {
             last ? kFinalLogsTimeout : Duration{},
             [&](std::string_view bytes) {
                 disk_full = !sink.feed(bytes);
+                report(disk_full ? "" : audit.after_batch());
                 const std::scoped_lock lock(task->mutex);
                 task->logs_advanced_at = std::chrono::steady_clock::now();
                 return !disk_full;
@@ -213,6 +228,7 @@ void EngineDriver::follow_logs(const std::shared_ptr<Task>& task) {
         );
         if (last && read && !disk_full) {
             sink.finish();
+            report(audit.at_end());
         }
         if (last || (!read && read.error().code == ErrorCode::NotFound)) {
             break;

@@ -523,6 +523,31 @@ TEST_F(EngineTest, EntriesToldInAnotherOrderThanTheirTimesAreReadOnce) {
     EXPECT_EQ(text("t.stderr.0"), "err\n");
 }
 
+TEST_F(EngineTest, AReplayedFileIsDroppedAndADeletedOneIsNoticed) {
+    std::vector<std::string> entries;
+    for (int i = 1; i <= 6; ++i) {
+        entries.push_back(frame(1, fmt::format("2020-11-27T10:00:0{0}Z {0}\n", i)));
+    }
+    LogSink sink(dir_ + "/t.stdout", dir_ + "/t.stderr", 10, 1 << 20, dir_ + "/position", false);
+    sink.drop_replays();
+    EXPECT_TRUE(sink.feed(entries[0] + entries[1] + entries[2] + entries[1] + entries[2] + entries[3]));
+    EXPECT_EQ(text("t.stdout.0"), "1\n2\n3\n4\n");
+    EXPECT_EQ(sink.digest(), LogSink::digest_of(entries[0] + entries[1] + entries[2] + entries[3]));
+    EXPECT_FALSE(sink.take_gap());
+    EXPECT_FALSE(sink.is_behind(entries[3]));
+    EXPECT_TRUE(sink.is_behind(entries[5]));
+    sink.begin();
+    EXPECT_TRUE(sink.feed(entries[5]));
+    EXPECT_TRUE(sink.take_gap());
+}
+
+TEST_F(EngineTest, EntriesAfterTheClockWasSetBackAreKept) {
+    LogSink sink(dir_ + "/t.stdout", dir_ + "/t.stderr", 10, 1 << 20, dir_ + "/position", false);
+    sink.drop_replays();
+    EXPECT_TRUE(sink.feed(frame(1, "2220-01-01T00:00:00Z ahead\n") + frame(1, "2020-01-01T00:00:00Z back\n")));
+    EXPECT_EQ(text("t.stdout.0"), "ahead\nback\n");
+}
+
 TEST_F(EngineTest, LogsAreRotatedBySizeAndCount) {
     LogSink sink(dir_ + "/t.stdout", dir_ + "/t.stderr", 2, 4096, dir_ + "/position", false);
     const std::string line(999, 'x');

@@ -1,6 +1,7 @@
 #include "drivers/engine/logs.h"
 
 #include "base/time.h"
+#include "io/clock.h"
 #include "io/files.h"
 #include "supervisor/log_hold.h"
 
@@ -31,6 +32,14 @@ constexpr std::int64_t kOverlap = kSecond;
 std::size_t stamp_size(std::string_view entry) {
     const std::size_t space = entry.find(' ');
     return space != std::string_view::npos && space >= 20 && entry[10] == 'T' ? space + 1 : 0;
+}
+
+std::size_t frame_length(std::string_view header) {
+    std::size_t length = 0;
+    for (std::size_t i = 4; i < kFrameHeader; ++i) {
+        length = length << 8 | static_cast<unsigned char>(header[i]);
+    }
+    return length;
 }
 
 std::string engine_time(std::int64_t unix_ns) {
@@ -230,10 +239,7 @@ bool LogSink::feed(std::string_view bytes) {
         if (rest.size() < kFrameHeader) {
             break;
         }
-        std::size_t length = 0;
-        for (std::size_t i = 4; i < kFrameHeader; ++i) {
-            length = length << 8 | static_cast<unsigned char>(rest[i]);
-        }
+        const std::size_t length = frame_length(rest);
         if (length > kMaxEntry) {
             buffer_.clear();
             return false;
@@ -255,6 +261,36 @@ void LogSink::finish() {
     }
 }
 
+void LogSink::Digest::add(bool standard_error, std::string_view text) {
+    constexpr std::size_t kMultiplier = 31;
+    ++entries;
+    bytes += std::ssize(text);
+    std::size_t& hash = hashes.at(standard_error ? 1 : 0);
+    hash = hash * kMultiplier + std::hash<std::string_view>()(text);
+}
+
+LogSink::Digest LogSink::digest_of(std::string_view stream) {
+    Digest out;
+    while (stream.size() >= kFrameHeader && stream.size() >= kFrameHeader + frame_length(stream)) {
+        const std::string_view text = stream.substr(kFrameHeader, frame_length(stream));
+        out.add(stream[0] == 2, text.substr(stamp_size(text)));
+        stream.remove_prefix(kFrameHeader + text.size());
+    }
+    return out;
+}
+
+bool LogSink::is_behind(std::string_view bytes) const {
+    bytes.remove_prefix(tty_ ? 0 : std::min(kFrameHeader, bytes.size()));
+    const auto oldest = parse_rfc3339(bytes.substr(0, bytes.find(' ')));
+    return !stamp_.empty() && oldest && oldest->unix_ns > stamp_ns_;
+}
+
+void LogSink::note(std::string_view line) {
+    if (err_.write(fmt::format("[nomad-lite] {}\n", line), stamp_ns_)) {
+        save();
+    }
+}
+
 bool LogSink::entry(bool standard_error, std::string_view text) {
     const std::size_t from = stamp_size(text);
     if (from == 0) {
@@ -263,6 +299,11 @@ bool LogSink::entry(bool standard_error, std::string_view text) {
     const std::string stamp(text.substr(0, from - 1));
     const auto time = parse_rfc3339(stamp);
     const std::int64_t at = time ? time->unix_ns : 0;
+    std::int64_t& latest_ns = latest_ns_.at(standard_error ? 1 : 0);
+    if (drops_replays_ && after_newest_ && at < latest_ns && io::wall_now().unix_ns >= stamp_ns_) {
+        after_newest_ = false;
+        repeated_ = 0;
+    }
     if (!after_newest_) {
         // The engine tells again what was written: first what is older, then the newest entry and
         // those that followed it.
@@ -274,10 +315,13 @@ bool LogSink::entry(bool standard_error, std::string_view text) {
             return true;
         }
         after_newest_ = true;
+        has_gap_ = has_gap_ || repeated_ == 0;
     }
     if (!(standard_error ? err_ : out_).write(text.substr(from), at)) {
         return false;
     }
+    latest_ns = at;
+    digest_.add(standard_error, text.substr(from));
     if (at > stamp_ns_ || stamp_.empty()) {
         stamp_ = stamp;
         stamp_ns_ = at;

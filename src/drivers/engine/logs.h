@@ -9,9 +9,11 @@
 #include "base/uuid.h"
 #include "supervisor/log_times.h"
 
+#include <array>
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace nl::drivers {
 
@@ -73,6 +75,31 @@ public:
     /// The stream has told everything there will ever be.
     void finish();
 
+    /// Docker 20.10 can send the start of a file again when it rotates its log. This drops the
+    /// entries that are older than their predecessors, unless the clock was set back.
+    void drop_replays() { drops_replays_ = true; }
+    /// Returns true if entries may have been lost, because the engine's log now begins with one that
+    /// is later than the newest one written. `bytes` is the start of a stream of the whole log.
+    bool is_behind(std::string_view bytes) const;
+    /// Returns true, once, if a repeated stream has lacked the newest entry written.
+    bool take_gap() { return std::exchange(has_gap_, false); }
+    /// Adds a line of the agent's own to standard error.
+    void note(std::string_view line);
+
+    /// What this object has written.
+    struct Digest {
+        std::int64_t entries{};
+        std::int64_t bytes{};
+        /// Of each output, in its order.
+        std::array<std::size_t, 2> hashes{};
+
+        void add(bool standard_error, std::string_view text);
+        friend bool operator==(const Digest&, const Digest&) = default;
+    };
+    const Digest& digest() const { return digest_; }
+    /// Returns the digest of a whole stream that has no terminal.
+    static Digest digest_of(std::string_view stream);
+
 private:
     bool entry(bool standard_error, std::string_view text);
     bool save();
@@ -90,6 +117,11 @@ private:
     /// How many of those the stream has told again so far.
     std::int64_t repeated_{0};
     bool after_newest_{true};
+    bool drops_replays_{};
+    /// The time of each output's latest entry.
+    std::array<std::int64_t, 2> latest_ns_{};
+    bool has_gap_{};
+    Digest digest_;
 };
 
 /// "2026-11-27T10:00:00.123456789Z" as "1795773600.123456789", as engines take a time; "" if it is
