@@ -26,6 +26,7 @@
 #include "server/volumes/volume_claims.h"
 #include "state/commands/eval.h"
 #include "state/commands/node.h"
+#include "state/queries/trusted_nodes.h"
 
 #include <fmt/format.h>
 
@@ -212,6 +213,9 @@ struct Leader::Duties {
                 deployments.changed(deployment, now);
             }
             for (const state::Change& change : effects.changes) {
+                if (const auto node = state::newly_trusted_node(change)) {
+                    queue.capacity_changed(*node);
+                }
                 if (change.table == state::TableId::PeriodicLaunches) {
                     periodic.changed(change.namespace_, change.key, snapshot, now, wall);
                 }

@@ -33,12 +33,20 @@ std::string reservation_text(const Context& context, const model::QueuedJob& job
                : fmt::format(" (capacity is reserved from {})", context.time(start));
 }
 
-/// The members of a team wait in one queue, so they see all of it.
-Query queue_scope(const Context& context, const Api& api) {
-    const bool is_member = model::is_member_namespace(api.settings().namespace_);
-    return is_member && !context.flags().given("namespace") && context.arguments().empty()
-               ? Query{{"namespace", "*"}}
-               : Query{};
+/// The members of a team wait in one queue, so they and their administrator see all of it.
+Result<Query> queue_scope(const Context& context, Api& api) {
+    const std::string own = api.settings().namespace_;
+    if (context.flags().given("namespace") || !context.arguments().empty()) {
+        return Query{};
+    }
+    NL_TRY(
+        const Value namespaces,
+        own.empty() || own == "default" ? api.find_if_allowed({"namespaces"}) : Value()
+    );
+    const bool has_team = std::ranges::any_of(Doc(namespaces).list(), [](Doc one) {
+        return model::is_member_namespace(one["Name"].text());
+    });
+    return has_team || model::is_member_namespace(own) ? Query{{"namespace", "*"}} : Query{};
 }
 
 Result<int> run_queue_jobs(Context& context, Api& api) {
@@ -47,12 +55,12 @@ Result<int> run_queue_jobs(Context& context, Api& api) {
     if (limit < 1) {
         return context.usage_error("-limit must be at least 1");
     }
-    Query query = queue_scope(context, api);
     if (context.on("running")) {
         const bool is_unscoped = context.arguments().empty() && !context.flags().given("namespace");
         // The cores of a node are held by the jobs of every namespace.
         return show_running_jobs(context, api, is_unscoped ? Query{{"namespace", "*"}} : Query{});
     }
+    NL_TRY_OR(Query query, queue_scope(context, api), "Error reading the queue");
     query.emplace_back("per_page", std::to_string(limit));
     if (const std::string typed = context.argument(0); !typed.empty()) {
         NL_TRY(const FoundJob found, find_job(context, api, typed));
@@ -101,11 +109,8 @@ Result<int> run_queue_jobs(Context& context, Api& api) {
 }
 
 Result<int> run_queue_tenants(Context& context, Api& api) {
-    NL_TRY_OR(
-        const Value tenants,
-        api.get({"queue", "tenants"}, queue_scope(context, api)),
-        "Error reading the queue"
-    );
+    NL_TRY_OR(const Query scope, queue_scope(context, api), "Error reading the queue");
+    NL_TRY_OR(const Value tenants, api.get({"queue", "tenants"}, scope), "Error reading the queue");
     if (context.wants_object()) {
         return context.print_object(tenants);
     }

@@ -138,9 +138,19 @@ bool is_interactive_shell(const HereOptions& options) {
     const auto is_plain_flag = [](const std::string& word) {
         return word.starts_with("--") || (word.starts_with('-') && !word.contains('c'));
     };
-    return options.has_session && options.script.empty() &&
-           std::ranges::count(kShells, strings::split(options.command[0], "/").back()) > 0 &&
-           std::all_of(options.command.begin() + 1, options.command.end(), is_plain_flag);
+    if (!options.has_session || !options.script.empty()) {
+        return false;
+    }
+    // A single argument is a line for a shell.
+    std::vector<std::string> words = options.command;
+    if (words.size() == 1) {
+        const auto parts = strings::split(strings::trim(options.command[0]), " ");
+        words.assign(parts.begin(), parts.end());
+        std::erase(words, "");
+    }
+    return !words.empty() &&
+           std::ranges::count(kShells, strings::split(words[0], "/").back()) > 0 &&
+           std::all_of(words.begin() + 1, words.end(), is_plain_flag);
 }
 
 Value here_task(

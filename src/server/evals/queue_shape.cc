@@ -1,7 +1,9 @@
 #include "server/evals/queue_shape.h"
 
 #include "base/codec.h"
+#include "base/value_access.h"
 #include "model/allocation/instance_data.h"
+#include "model/runs/submission.h"
 #include "sched/feasible/docker_volume_nodes.h"
 #include "state/alloc_row.h"
 #include "state/queries/items.h"
@@ -10,6 +12,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <limits>
 
 namespace nl::server {
 namespace {
@@ -33,18 +36,60 @@ bool has_distinct_rule(const std::vector<model::Constraint>& constraints) {
     });
 }
 
+/// Returns the options of a job that runs as its submitter, or null.
+const ValueMap* submitter_options(const model::Job& job) {
+    const bool is_submitted =
+        job.task_groups.size() == 1 && model::runs_as_submitter(job.task_groups[0]);
+    return is_submitted ? &job.task_groups[0].tasks.at(0).config : nullptr;
+}
+
+/// Someone is waiting at a terminal for such a job. Other sessions belong to scripts.
+bool is_shell(const model::Job& job) {
+    const ValueMap* options = submitter_options(job);
+    return options != nullptr && flag_at(*options, {"has_session"}) &&
+           !flag_at(*options, {"outlasts_session"});
+}
+
+/// Returns the place of the first job that the shell's owner has in the queue.
+Index first_place_of_owner(const state::Snapshot& snapshot, const model::Job& shell) {
+    const std::string owner = text_at(*submitter_options(shell), {"uid"});
+    Index out = state::submit_index(snapshot, shell);
+    for (const state::JobRow& row : snapshot.jobs(shell.namespace_)) {
+        const model::Job& job = *row.job;
+        const ValueMap* options = job.status == "dead" ? nullptr : submitter_options(job);
+        if (options == nullptr || job.priority != shell.priority ||
+            text_at(*options, {"uid"}) != owner || state::submit_index(snapshot, job) >= out) {
+            continue;
+        }
+        const model::JobSummary* summary = snapshot.job_summary(job.namespace_, job.id);
+        for (const model::Evaluation& eval : snapshot.evals_of_job(job.namespace_, job.id)) {
+            if (eval.status == model::EvalStatus::Blocked && summary != nullptr &&
+                !summary->paused) {
+                out = state::submit_index(snapshot, job);
+            }
+        }
+    }
+    return out;
+}
+
 }  // namespace
 
 QueueRank queue_rank(
     const state::Snapshot& snapshot, const model::Job& job, const model::Evaluation& eval
 ) {
-    return {
+    QueueRank out{
         .urgency = -eval.priority,
         .is_batch = job.type == "batch",
         .submitted = state::submit_index(snapshot, job),
         .submit_time = job.submit_time,
         .eval = eval.id
     };
+    if (is_shell(job)) {
+        // It goes just before that job, so it takes only its owner's turn. Shells keep their order.
+        out.submitted = first_place_of_owner(snapshot, job);
+        out.submit_time -= std::numeric_limits<std::int64_t>::max() / 2;
+    }
+    return out;
 }
 
 QueueRank broker_rank(const state::Snapshot& snapshot, const model::Evaluation& eval) {

@@ -4,8 +4,20 @@
 
 namespace nl::state {
 
+constexpr std::string_view kTrustRecordPrefix = "nomad/private/trusted/";
+
 std::string trust_record_path(const model::Node& node) {
-    return fmt::format("nomad/private/trusted/{}/{}", node.id, node.create_index);
+    return fmt::format("{}{}/{}", kTrustRecordPrefix, node.id, node.create_index);
+}
+
+std::optional<Uuid> newly_trusted_node(const Change& change) {
+    if (change.table != TableId::Variables || change.kind != Change::Kind::Create ||
+        !change.key.starts_with(kTrustRecordPrefix)) {
+        return std::nullopt;
+    }
+    const std::string_view rest = std::string_view(change.key).substr(kTrustRecordPrefix.size());
+    const auto id = Uuid::parse(rest.substr(0, rest.find('/')));
+    return id ? std::optional(*id) : std::nullopt;
 }
 
 bool is_trusted_node(const Snapshot& snapshot, const Uuid& node) {

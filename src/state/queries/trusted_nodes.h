@@ -1,8 +1,10 @@
 #pragma once
 // Which nodes may identify a team's members, and run their jobs.
 
+#include "state/effects.h"
 #include "state/snapshot.h"
 
+#include <optional>
 #include <string>
 
 namespace nl::state {
@@ -14,6 +16,9 @@ inline constexpr const char* kRemovedMachinePrefix = "nomad/private/removed/";
 /// trusted. It has the index of the node's first registration. A registered node cannot change its
 /// secret, so a machine that later takes the same ID is not trusted.
 std::string trust_record_path(const model::Node& node);
+
+/// Returns the node whose record the change creates, if it is such a change.
+std::optional<Uuid> newly_trusted_node(const Change& change);
 
 /// Returns false for a node that is unknown or has been removed.
 bool is_trusted_node(const Snapshot& snapshot, const Uuid& node);

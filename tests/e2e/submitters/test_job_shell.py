@@ -147,3 +147,17 @@ def test_bad_input_runs_nothing(lab, flags, said):
     assert said in lab.sh("one", f"nomad-lite job shell {flags} 'touch ran'", code=2).stderr
     wait_until_idle(lab)
     assert not (lab.homes / "one/ran").exists()
+
+
+def test_a_shell_starts_before_its_owners_waiting_items_and_an_administrator_sees_both(lab):
+    array = lab.detach("one", f"{ALL_CORES} -each-line - 'until [ -e go{{}} ]; do sleep 0.1; done'", before="seq 3 |")
+    lab.wait_running("one", array)
+    terminal = Terminal(lab, "'bash -l'")
+    terminal.expect("Waiting in the queue")
+    assert lab.cli("queue", "jobs").stdout.count("user.one") == 2
+    lab.sh("one", "touch go1")
+    terminal.expect(r"\$ ")
+    shell = next(job["ID"] for job in lab.get("/v1/jobs?namespace=user.one") if job["Status"] == "running" and job["ID"] != array)
+    assert lab.get(f"/v1/job/{shell}?namespace=user.one")["TaskGroups"][0]["Tasks"][0]["KillSignal"] == "SIGHUP", "a quoted shell also ignores SIGTERM"
+    terminal.type("touch go2 go3; exit\n")
+    wait_until_idle(lab)

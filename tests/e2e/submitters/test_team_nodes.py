@@ -46,9 +46,13 @@ def test_a_job_runs_on_another_node_only_with_trust_its_directory_and_its_uid():
         assert (first.homes / "one/ran").read_text() == "gpu2\n"
         second.run("sed", "-i", "s/^one:x:4799/one:x:4711/", "/etc/passwd")
 
+        first.cli("node", "eligibility", "-disable", node)
+        waiting = first.sh("one", "seq 2 | nomad-lite job submit -here -node gpu2 -each-line - true", code=2).stdout.strip()
         first.cli("user", "distrust", "gpu2")
+        first.cli("node", "eligibility", "-enable", node)
         assert_untrusted()
         first.cli("user", "trust", "gpu2")
+        first.sh("one", f"nomad-lite job wait {waiting}", deadline=20)
         first.cli("operator", "api", "-X", "PUT", f"/v1/node/{node}/purge")
         first.wait_for_team("gpu2")
         assert_untrusted()
