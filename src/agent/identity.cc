@@ -22,7 +22,7 @@ Result<Uuid> kept_uuid(const std::string& file) {
         if (!id || id->is_nil()) {
             return fail(
                 ErrorCode::Corruption,
-                "{} does not contain a valid ID; restore the file, or remove it to register as a new node",
+                "{} does not contain a valid ID; restore the file, or remove it to register as a new node. If the machine joined with an invitation, it then needs a new one from `nomad-lite cluster invite`",
                 file
             );
         }

@@ -1,5 +1,6 @@
 #include "agent/rejected_agent.h"
 
+#include "agent/config/node_state_directory.h"
 #include "drivers/overlay/router.h"
 #include "io/files.h"
 #include "io/log.h"
@@ -32,7 +33,7 @@ Result<void> shut_down_rejected_node(Agent::Options options) {
         return {};
     }
     ClientConfig& client = *config.client;
-    remove_tunnel(client.state_dir.value_or(config.data_dir.value_or("") + "/client"));
+    remove_tunnel(node_state_directory(client, config.data_dir.value_or("")));
     // Only a node can stop its tasks, so one is started that has nothing else to do.
     config.server = {};
     config.managed_tls = {};

@@ -1,6 +1,7 @@
 #include "install/accept_invitation.h"
 
 #include "agent/config/addresses/addresses.h"
+#include "agent/config/node_state_directory.h"
 #include "agent/identity.h"
 #include "agent/managed_tls/ca_files.h"
 #include "agent/managed_tls/cluster_calls.h"
@@ -92,17 +93,11 @@ Result<void> accept_invitation(
 ) {
     char host[256] = {};
     ::gethostname(host, sizeof(host) - 1);
-    const std::string default_state = machine.at(kInstalledData) + "/client";
-    const std::string node_state = found.merged.client
-                                       ? found.merged.client->state_dir.value_or(default_state)
-                                       : default_state;
     agent::JoinRequest request{
         .address = agent::with_default_port(join.address, agent::kHttpPort),
         .pin = join.pin,
         .token = join.token,
-        .name = found.merged.name.value_or(host),
-        .node_id = read_first_line(node_state + "/client-id"),
-        .server_id = read_first_line(machine.at(kInstalledData) + "/server/id")
+        .name = found.merged.name.value_or(host)
     };
     NL_TRY(const api::Invitation invitation, api::read_invitation(request.token));
     if (!invitation.server && !wanted.node) {
@@ -118,6 +113,14 @@ Result<void> accept_invitation(
                                           : agent::ClusterFiles{machine.at(kInstalledClusterFiles)};
     NL_TRY(const bool is_member, is_member_of(machine, files, request));
     NL_TRY(const bool keeps, keeps_config(machine, found, invitation.server, is_member));
+    // A configuration that joining replaces has no say in where the state will be.
+    const std::string data_dir =
+        (keeps ? found.merged : found.others).data_dir.value_or(machine.at(kInstalledData));
+    const std::string node_state = agent::node_state_directory(
+        found.merged.client ? *found.merged.client : agent::ClientConfig{}, data_dir
+    );
+    request.node_id = read_first_line(node_state + "/client-id");
+    request.server_id = read_first_line(data_dir + "/server/id");
     wanted.server = invitation.server;
     wanted.invited_by = request.address;
     if (!keeps) {
@@ -132,7 +135,7 @@ Result<void> accept_invitation(
     }
     NL_TRY(const agent::ClusterTlsInfo facts, join_with_files(machine, request, files));
     if (needs_id) {
-        NL_TRY_VOID(io::make_directories(default_state));
+        NL_TRY_VOID(io::make_directories(machine.at(kInstalledData) + "/client"));
         NL_TRY_VOID(io::make_directories(node_state));
         NL_TRY_VOID(io::write_file_atomic(node_state + "/client-id", request.node_id));
     }

@@ -1,12 +1,19 @@
 #include "install/system_service.h"
 
+#include "base/strings.h"
+#include "drivers/processes/run_program.h"
+#include "install/stop_tasks.h"
 #include "io/files.h"
+
+#include <fmt/ranges.h>
 
 namespace nl::install {
 namespace {
 
 constexpr const char* kUnitName = "nomad-lite.service";
 constexpr const char* kLocalUnit = "/etc/systemd/system/nomad-lite.service";
+constexpr const char* kTasksUnitName = "nomad-lite-tasks.service";
+constexpr const char* kLocalTasksUnit = "/etc/systemd/system/nomad-lite-tasks.service";
 constexpr const char* kUnitEnabled =
     "/etc/systemd/system/multi-user.target.wants/nomad-lite.service";
 constexpr const char* kUnitAdditions = "/etc/systemd/system/nomad-lite.service.d";
@@ -97,12 +104,15 @@ Result<bool> SystemService::install_unit(const std::string& user) const {
     bool is_new = false;
     if (!machine.is_packaged()) {
         NL_TRY(is_new, machine.put(kLocalUnit, filled(kSystemdUnit)));
+        NL_TRY(const bool is_other, machine.put(kLocalTasksUnit, filled(kSystemdTasksUnit)));
+        is_new = is_new || is_other;
     } else if (const auto own = io::read_file(machine.at(kLocalUnit));
                own && own->contains(kLocalProgram)) {
         // This unit belongs to the manual installation that the package replaces. Any other unit is
         // the administrator's.
         NL_TRY_VOID(remove_unit_alias(machine, kLocalUnitAlias));
         NL_TRY_VOID(machine.remove(kLocalUnit));
+        NL_TRY_VOID(machine.remove(kLocalTasksUnit));
         NL_TRY_VOID(machine.has(kUnitEnabled) ? enable() : Result<void>());
     }
     if (!has_nomad_unit(machine)) {
@@ -161,8 +171,43 @@ Result<void> SystemService::stop() const {
     return {};
 }
 
+Result<void> SystemService::remove_tasks_unit() const {
+    // Its command stops no task while the machine keeps running. It may not have been started.
+    if (has_manager() && !is_openrc_) {
+        static_cast<void>(drivers::run_program(
+            {find_system_tool(*machine_, "systemctl"), "--quiet", "stop", kTasksUnitName},
+            seconds(30),
+            "",
+            {},
+            true
+        ));
+    }
+    return machine_->remove(kLocalTasksUnit);
+}
+
+Result<void> SystemService::remove_unsupported_tasks_unit() const {
+    if (!machine_->has(kLocalTasksUnit)) {
+        return {};
+    }
+    const auto tried = drivers::run_program(
+        {machine_->program(), kStopTasksCommand, "-check"}, seconds(30), "", {}, true
+    );
+    if (tried && tried->exit_code == 0) {
+        return {};
+    }
+    NL_TRY_VOID(remove_tasks_unit());
+    // The agent's unit would log an error for it at each start.
+    if (const auto unit = io::read_file(machine_->at(kLocalUnit))) {
+        std::vector<std::string_view> lines = strings::split(*unit, "\n");
+        std::erase_if(lines, [](std::string_view line) { return line.contains(kTasksUnitName); });
+        NL_TRY_VOID(machine_->put(kLocalUnit, fmt::format("{}", fmt::join(lines, "\n"))));
+    }
+    return has_manager() ? machine_->run({"systemctl", "daemon-reload"}) : Result<void>();
+}
+
 Result<void> SystemService::uninstall() const {
     const Machine& machine = *machine_;
+    NL_TRY_VOID(remove_tasks_unit());
     for (const char* path : {kInitEnabled, kInitScript, kUnitEnabled, kUnitUser, kUnitAdditions}) {
         NL_TRY_VOID(machine.remove(path));
     }

@@ -10,6 +10,7 @@ namespace nl::install {
 
 /// Templates from packaging/. @CMAKE_INSTALL_PREFIX@ is replaced with "/usr" or "/usr/local".
 extern const char* const kSystemdUnit;
+extern const char* const kSystemdTasksUnit;
 extern const char* const kOpenRcScript;
 
 class SystemService {
@@ -38,9 +39,13 @@ public:
     Result<void> stop() const;
     /// Removes the service's files, except those owned by a package. Call stop() first.
     Result<void> uninstall() const;
+    /// Removes the unit that stops the tasks at a shutdown, if an earlier program without that
+    /// command has been put back.
+    Result<void> remove_unsupported_tasks_unit() const;
 
 private:
     Result<bool> install_unit(const std::string& user) const;
+    Result<void> remove_tasks_unit() const;
     std::string filled(std::string text) const;
 
     const Machine* machine_;

@@ -41,6 +41,7 @@ enum class Kind : std::uint16_t {
     Shutdown = 8,
     Restart = 9,
     Interrupt = 10,
+    Terminate = 11,
     // Supervisor to agent.
     Reply = 64,
     Failure = 65,
@@ -368,6 +369,8 @@ struct ExitInfo {
     std::int64_t user_ns{};
     std::int64_t system_ns{};
     std::int64_t max_rss_kb{};
+    /// False if `max_rss_kb` covers only the largest process.
+    bool has_cgroup_peak{};
 
     void write(FieldWriter& w) const {
         w.text(1, id);
@@ -378,6 +381,7 @@ struct ExitInfo {
         w.number(24, user_ns);
         w.number(25, system_ns);
         w.number(26, max_rss_kb);
+        w.number(27, has_cgroup_peak ? 1 : 0);
     }
     void read(const FieldReader& r) {
         switch (r.tag()) {
@@ -404,6 +408,9 @@ struct ExitInfo {
                 break;
             case 26:
                 max_rss_kb = r.number();
+                break;
+            case 27:
+                has_cgroup_peak = r.number() != 0;
                 break;
             default:
                 break;

@@ -1,5 +1,6 @@
 #include "agent/managed_tls/managed_tls.h"
 
+#include "agent/config/node_state_directory.h"
 #include "agent/http/buffered_response.h"
 #include "agent/managed_tls/advertised_address.h"
 #include "agent/managed_tls/ca_files.h"
@@ -226,7 +227,7 @@ Result<NodeIdentity> ManagedTls::local_node() const {
     if (!config_.client || !config_.client->enabled.value_or(false)) {
         return NodeIdentity{};
     }
-    return node_identity(config_.client->state_dir.value_or(*config_.data_dir + "/client"));
+    return node_identity(node_state_directory(*config_.client, *config_.data_dir));
 }
 
 void ManagedTls::follow_ca(const api::CaState& latest, bool needs_node_id) {

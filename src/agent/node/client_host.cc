@@ -2,6 +2,7 @@
 // them in order.
 #include "agent/node/client_host.h"
 
+#include "agent/config/node_state_directory.h"
 #include "agent/config/addresses/addresses.h"
 #include "agent/node/parts/node_effects.h"
 #include "agent/node/parts/node_facts.h"
@@ -122,7 +123,7 @@ Result<void> ClientHostImpl::open_network() {
 
 Result<void> ClientHostImpl::open() {
     const Options& options = setup_.options;
-    setup_.state_dir = options.config.state_dir.value_or(options.data_dir + "/client");
+    setup_.state_dir = node_state_directory(options.config, options.data_dir);
     setup_.alloc_dir = options.config.alloc_dir.value_or(options.data_dir + "/alloc");
     NL_TRY_VOID(drivers::check_host_networks(host_options(setup_)));
     NL_TRY(state_lock_, lock_client_state(setup_.state_dir));

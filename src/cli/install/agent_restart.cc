@@ -1,6 +1,7 @@
 #include "cli/install/agent_restart.h"
 
 #include "agent/config/features/managed_settings.h"
+#include "agent/config/node_state_directory.h"
 #include "agent/fatal_error.h"
 #include "agent/feature_level.h"
 #include "base/strings.h"
@@ -159,7 +160,7 @@ Value AgentRestart::own_node() const {
         return {};
     }
     // A machine without a server has no token, but a node may read itself.
-    const std::string state = config_->client->state_dir.value_or(data_dir_ + "/client");
+    const std::string state = agent::node_state_directory(*config_->client, data_dir_);
     Environment env = context_->env();
     env.variable = [&](const std::string& name) -> std::optional<std::string> {
         return name == "NOMAD_TOKEN" ? install::read_first_line(state + "/secret-id")
@@ -256,6 +257,33 @@ Result<void> AgentRestart::wait_until_as_before() const {
     );
 }
 
+Result<void> AgentRestart::wait_until_admitted() const {
+    if (!install::is_node(*config_)) {
+        return {};
+    }
+    const WaitOptions options{.timeout = kAgentReadyTimeout, .interval = kAgentReadyPoll};
+    std::string problem = "the agent does not respond";
+    for (Wait wait(context_->env(), nullptr, options); wait.next_round();) {
+        if (const std::string status = Doc(own_node())["Status"].text();
+            status == "ready" || status == "initializing") {
+            return {};
+        }
+        const auto api = connect();
+        const auto reply = api ? (*api)->exchange("GET", {"agent", "health"}, {}, "")
+                               : std::unexpected(api.error());
+        const Value health = reply ? parse_json(reply->body).value_or(Value()) : Value();
+        problem = Doc(health)["client"]["ok"].flag()
+                      ? "they do not list it as ready"
+                      : Doc(health)["client"]["message"].text_or(problem);
+    }
+    return failure(
+        "the servers have not admitted this node within {}: {}. The agent keeps trying, and "
+        "`nomad-lite doctor` checks its connections",
+        to_string(kAgentReadyTimeout),
+        problem
+    );
+}
+
 Result<void> AgentRestart::run() const {
     const bool was_running = service_->is_running();
     const bool is_on_trial = install::has_unconfirmed_program(*machine_);
@@ -284,6 +312,7 @@ Result<void> AgentRestart::run() const {
         return failure("{}", why);
     }
     NL_TRY_VOID(install::restore_program_set_aside(*machine_));
+    NL_TRY_VOID(service_->remove_unsupported_tasks_unit());
     Result<void> returned = restart();
     if (returned) {
         returned = wait_until_as_before();

@@ -29,6 +29,8 @@ public:
     /// (install/previous_program.h), it also waits until the agent works as well as before, and
     /// otherwise returns to that program and fails.
     Result<void> run() const;
+    /// Fails unless the servers list this machine's node as ready within a minute.
+    Result<void> wait_until_admitted() const;
 
     /// Returns this machine's node, or null if it has none or the cluster does not respond.
     Value own_node() const;

@@ -19,6 +19,7 @@
 #include "install/purge.h"
 #include "install/service_user.h"
 #include "install/slurm_links.h"
+#include "install/stop_tasks.h"
 #include "install/system_service.h"
 #include "io/files.h"
 #include "supervisor/launch.h"
@@ -190,6 +191,7 @@ Result<void> roll_back(const Context& context, const install::Machine& machine) 
     NL_TRY_VOID(install::set_program_aside(machine));
     NL_TRY_VOID(install::install_previous_program(machine));
     NL_TRY_VOID(bring_up(context, machine, service, restart, true));
+    NL_TRY_VOID(service.remove_unsupported_tasks_unit());
     return install::remove_kept_programs(machine);
 }
 
@@ -279,6 +281,9 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
     }
     if (context.flags().given("restore")) {
         return complete_restore(context, machine, config);
+    }
+    if (context.flags().given("join") && service.is_running() && !context.on("no-start")) {
+        NL_TRY_VOID(restart.wait_until_admitted());
     }
     if (config.managed_tls && !by_package && (is_new || !has_run)) {
         print_next_steps(context, config);
@@ -401,6 +406,13 @@ Result<int> run_uninstall(Context& context) {
     return 0;
 }
 
+Result<int> run_stop_tasks(Context& context) {
+    if (!context.on("check")) {
+        install::stop_tasks_at_shutdown();
+    }
+    return 0;
+}
+
 /// `cluster upgrade` and `install -rollback` of other versions rely on these.
 std::vector<FlagSpec> hidden_install_flags() {
     std::vector<FlagSpec> out{
@@ -468,6 +480,16 @@ void add_install_commands(Registry& registry) {
         .flags(hidden_install_flags())
         .flags(machine_flags())
         .family(Family::Local);
+
+    registry
+        .add(
+            install::kStopTasksCommand,
+            "Stop the remaining tasks if the machine is shutting down",
+            run_stop_tasks
+        )
+        .bool_flag("check", "Only show that this program has the command.")
+        .family(Family::Local)
+        .hidden();
 
     registry.add("uninstall", "Remove the service and program that install set up", run_uninstall)
         .help(

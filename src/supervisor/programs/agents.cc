@@ -203,6 +203,13 @@ void Server::serve(std::uint64_t connection, const FrameHeader& header, std::str
                 send(connection, make_frame(Kind::Reply, header.id, ""));
             }
             return;
+        case Kind::Terminate:
+            if (terminate_tasks(monotonic_ns())) {
+                fail(connection, header.id, EBUSY, "tasks are stopping");
+            } else {
+                send(connection, make_frame(Kind::Reply, header.id, ""));
+            }
+            return;
         case Kind::Restart:
             send(connection, make_frame(Kind::Reply, header.id, ""));
             _exit(75);

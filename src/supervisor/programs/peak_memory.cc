@@ -43,7 +43,7 @@ std::int64_t number_after(const std::string& text, const std::string& key) {
 
 }  // namespace
 
-std::int64_t peak_memory_kb(const std::vector<std::string>& cgroups) {
+std::optional<std::int64_t> peak_memory_kb(const std::vector<std::string>& cgroups) {
     constexpr std::int64_t kKib = 1024;
     for (const std::string& cgroup : cgroups) {
         for (const MemoryFiles& files : kMemoryFiles) {
@@ -59,7 +59,7 @@ std::int64_t peak_memory_kb(const std::vector<std::string>& cgroups) {
             return (peak - std::clamp<std::int64_t>(cache, 0, peak)) / kKib;
         }
     }
-    return 0;
+    return std::nullopt;
 }
 
 }  // namespace nl::supervisor

@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
@@ -197,6 +198,32 @@ bool Server::interrupt_tasks(std::int64_t now) {
         }
     }
     return is_any_running;
+}
+
+bool Server::terminate_tasks(std::int64_t now) {
+    // A killed process that hangs on a dead file server must not hold up the machine.
+    constexpr std::int64_t kMarginNs = 5'000'000'000;
+    std::vector<std::string> cgroups;
+    std::vector<pid_t> firsts;
+    std::vector<pid_t> sessions;
+    std::int64_t longest_timeout_ns = 0;
+    for (const auto& [serial, task] : tasks_) {
+        if (task->state != Task::State::Exited) {
+            cgroups.insert(cgroups.end(), task->cgroups.begin(), task->cgroups.end());
+            (task->cgroups.empty() ? sessions : firsts).push_back(task->pid);
+            longest_timeout_ns = std::max(longest_timeout_ns, task->kill_timeout_ns);
+        }
+    }
+    if (terminate_until_ns_ == 0) {
+        note_shutdown_request();
+        // The children of a sidecar's main task have a second timeout.
+        terminate_until_ns_ = now + 2 * longest_timeout_ns + kMarginNs;
+        signal_each_process(cgroups, firsts, SIGTERM);
+        for (const pid_t session : sessions) {
+            signal_session(session, SIGTERM);
+        }
+    }
+    return (!firsts.empty() || !sessions.empty()) && now < terminate_until_ns_;
 }
 
 // Every process has been told to end, and systemd waits 90 seconds for those that do not: a task

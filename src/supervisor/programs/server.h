@@ -30,6 +30,8 @@ namespace nl::supervisor {
 /// task's end says nothing about the task.
 void note_shutdown(int signal, siginfo_t* info, void* context);
 bool machine_shuts_down();
+/// As if that signal had arrived.
+void note_shutdown_request();
 
 /// Where agents connect, in the current directory.
 inline constexpr const char* kSocketName = "agent.sock";
@@ -139,6 +141,9 @@ private:
     void interrupt(Task& task, std::int64_t now);
     /// Stops all tasks if one has a `kill_signal`. Returns true while one of them is running.
     bool interrupt_tasks(std::int64_t now);
+    /// Does once what the machine's last SIGTERM would do. Returns true while a task is running
+    /// whose timeouts have not passed.
+    bool terminate_tasks(std::int64_t now);
     bool is_idle() const;
     [[noreturn]] static void leave();
     int timeout_ms() const;
@@ -233,6 +238,8 @@ private:
     int exits_since_compaction_ = 0;
     /// Monotonic; 0: somebody needs it.
     std::int64_t idle_since_ns_ = 0;
+    /// When terminate_tasks() stops waiting, or 0 before its first call.
+    std::int64_t terminate_until_ns_ = 0;
 };
 
 }  // namespace nl::supervisor

@@ -403,6 +403,26 @@ pid_t first_process_in(const std::string& cgroup, pid_t child) {
     return first == 0 ? child : first;
 }
 
+void signal_each_process(const std::vector<std::string>& cgroups, const std::vector<pid_t>& more, int signal) {
+    std::set<pid_t> processes(more.begin(), more.end());
+    for (const std::string& folder : cgroups) {
+        if (FILE* file = std::fopen((folder + "/cgroup.procs").c_str(), "re")) {
+            for (int pid = 0; std::fscanf(file, "%d", &pid) == 1;) {
+                processes.insert(pid);
+            }
+            std::fclose(file);
+        }
+    }
+    // As systemd does, so that none reacts to another's exit before it has its own signal.
+    for (const int step : {SIGSTOP, signal, SIGCONT}) {
+        for (const pid_t pid : processes) {
+            if (pid > 0) {
+                kill(pid, step);
+            }
+        }
+    }
+}
+
 int signal_session(pid_t session, int signal) {
     DIR* dir = opendir("/proc");
     if (dir == nullptr) {

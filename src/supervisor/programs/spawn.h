@@ -58,5 +58,8 @@ pid_t first_process_in(const std::string& cgroup, pid_t child);
 /// group. Sessions that the leader's children started are included: an OCI runtime runs the command
 /// of `exec` in one.
 int signal_session(pid_t session, int signal);
+/// Signals each process exactly once, although it may be in several of the cgroups. A second SIGTERM
+/// makes many programs give up their orderly exit.
+void signal_each_process(const std::vector<std::string>& cgroups, const std::vector<pid_t>& more, int signal);
 
 }  // namespace nl::supervisor

@@ -30,6 +30,10 @@ void note_shutdown(int, siginfo_t* info, void*) {
     }
 }
 
+void note_shutdown_request() {
+    machine_ends = 1;
+}
+
 bool machine_shuts_down() {
     return machine_ends != 0;
 }
@@ -233,7 +237,9 @@ void Server::finish(Task& task, ExitInfo exit) {
     exit = machine_ends != 0 || task.is_interrupted ? exit_unknown() : std::move(exit);
     exit.id = task.id;
     // The kernel has reported only the largest process.
-    exit.max_rss_kb = std::max(exit.max_rss_kb, peak_memory_kb(task.cgroups));
+    const std::optional<std::int64_t> peak_kb = peak_memory_kb(task.cgroups);
+    exit.max_rss_kb = std::max(exit.max_rss_kb, peak_kb.value_or(0));
+    exit.has_cgroup_peak = peak_kb.has_value();
     task.exit = std::move(exit);
     remove_cgroups(std::exchange(task.cgroups, {}));
     if (task.destroy) {
