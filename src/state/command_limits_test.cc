@@ -2,6 +2,7 @@
 // afterwards.
 
 #include "state/commands/region_job.h"
+#include "state/commands/settings.h"
 #include "state/features.h"
 #include "state/testing/world.h"
 #include "state/watch.h"
@@ -95,6 +96,29 @@ TEST(CommandLimits, VersionsInUseAreNotPruned) {
     world.report(running, model::AllocClientStatus::Complete);
     mark_stable(2);
     EXPECT_THAT(update(1, 2), ElementsAre(0U, 3U)) << "version 3 is a rollback to version 0";
+}
+
+TEST(CommandLimits, ANodeKeepsTheReasonOfItsDrainUntilThatEnds) {
+    World world;
+    world.apply(commands::ClusterMetaSet{.feature_level = kFeatureLevel});
+    world.add_node(1);
+    const Uuid id = testing::node(1).id;
+    const auto oldest_after = [&](const model::NodeEvent& event) {
+        world.apply(commands::NodeEventsAdd{{{id, event}}});
+        for (std::size_t i = 0; i < 2 * commands::kMaxNodeEvents; ++i) {
+            world.apply(commands::NodeEventsAdd{{{id, {}}}});
+        }
+        const Snapshot now = world.store.snapshot();
+        EXPECT_EQ(now.node(id)->events.size(), commands::kMaxNodeEvents);
+        return now.node(id)->events.front().message;
+    };
+    model::NodeEvent change;
+    change.message = "Node marked as ineligible for scheduling";
+    change.details["reason"] = "new disk";
+    EXPECT_EQ(oldest_after(change), change.message);
+    change.message = "Node marked as eligible for scheduling";
+    change.details.clear();
+    EXPECT_EQ(oldest_after(change), "");
 }
 
 TEST(CommandLimits, RetentionShowsASnapshotThatIsHeld) {

@@ -1,5 +1,6 @@
 #include "state/commands/node.h"
 
+#include "model/eligibility_event.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/stop_proofs.h"
@@ -11,6 +12,9 @@
 
 namespace nl::state::commands {
 namespace {
+
+/// A node keeps the event with the reason why it takes no work, however many follow.
+constexpr std::uint64_t kLevelOfKeptReasons = 14;
 
 using model::Node;
 
@@ -25,7 +29,10 @@ void add_event(Applying& a, Node& node, const model::NodeEvent& given) {
         event.timestamp = a.time();
     }
     if (node.events.size() >= kMaxNodeEvents) {
-        node.events.erase(node.events.begin());
+        const bool has_reason = model::last_eligibility_event(node) == node.events.data() &&
+                                node.events.front().details.contains("reason") &&
+                                feature_level(a.tables()) >= kLevelOfKeptReasons;
+        node.events.erase(node.events.begin() + (has_reason ? 1 : 0));
     }
     node.events.push_back(std::move(event));
 }
