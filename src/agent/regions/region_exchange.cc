@@ -20,6 +20,8 @@ constexpr const char* kVersionTag = "nomad_lite";
 constexpr const char* kRevisionTag = "revision";
 constexpr const char* kSerfPortTag = "serf_port";
 constexpr const char* kSinceTag = "since";
+/// The Unix time at which a server that had left came back.
+constexpr const char* kRejoinedTag = "rejoined";
 /// Addresses of the configuration that are greeted in one round.
 constexpr std::size_t kGreetingsMax = 8;
 
@@ -28,14 +30,20 @@ std::int64_t seconds_of(WallTime time) {
     return time.unix_ns / kSecond;
 }
 
-bool is_older(const state::ServerRow& row, Duration age) {
-    const auto since = row.tags.find(kSinceTag);
+/// Returns 0 if the row lacks the tag.
+std::int64_t time_in_tag(const state::ServerRow& row, const char* tag) {
+    const auto found = row.tags.find(tag);
     std::int64_t seconds = 0;
-    if (since != row.tags.end()) {
-        const std::string& text = since->second;
+    if (found != row.tags.end()) {
+        const std::string& text = found->second;
         std::from_chars(text.data(), text.data() + text.size(), seconds);
     }
-    return static_cast<double>(seconds_of(io::wall_now()) - seconds) > age.seconds();
+    return seconds;
+}
+
+bool is_older(const state::ServerRow& row, Duration age) {
+    return static_cast<double>(seconds_of(io::wall_now()) - time_in_tag(row, kSinceTag)) >
+           age.seconds();
 }
 
 void set_status(state::ServerRow& row, const char* status) {
@@ -64,6 +72,11 @@ StringMap tags_of(const state::ServerRow& told, const state::ServerRow* old) {
         if (found != told.tags.end() && found->second.size() <= RegionExchange::kTextMax) {
             out.emplace(key, found->second);
         }
+    }
+    if (old != nullptr && told.status != kServerLeft && old->status == kServerLeft) {
+        out[kRejoinedTag] = fmt::format("{}", seconds_of(io::wall_now()));
+    } else if (old != nullptr && told.status != kServerLeft && old->tags.contains(kRejoinedTag)) {
+        out[kRejoinedTag] = old->tags.find(kRejoinedTag)->second;
     }
     if (told.status != kServerAlive) {
         const bool stays =
@@ -270,7 +283,9 @@ void RegionExchange::learn_of_others(const std::vector<state::ServerRow>& told) 
                 fresh[row.region].push_back(row);
             }
         } else if (const state::ServerRow* own = find_row(state, row.name);
-                   row.status == kServerLeft && own != nullptr && own->status == kServerFailed) {
+                   row.status == kServerLeft && own != nullptr && own->status == kServerFailed &&
+                   // The other region may have missed its return.
+                   time_in_tag(row, kSinceTag) > time_in_tag(*own, kRejoinedTag)) {
             left.push_back(*own);
             set_status(left.back(), kServerLeft);
         }

@@ -6,6 +6,7 @@ import urllib.request
 
 import pytest
 from harness import BINARY, DEADLINE, Agent, ApiError, Cluster, free_port, until
+from private_network import long_test
 
 JOB = {"ID": "far", "Name": "far", "Type": "service", "Datacenters": ["*"], "Update": {"MaxParallel": 0}, "TaskGroups": [{"Name": "grp", "Count": 1, "Tasks": [{
     "Name": "main", "Driver": "raw_exec", "Resources": {"CPU": 20, "MemoryMB": 16},
@@ -269,3 +270,22 @@ def test_certificates_name_their_region(tmp_path):
             green.servers[0].cli("server", "join", f"127.0.0.1:{blue.rpc_ports[0]}")
             know_each_other(red, blue, green)
 
+
+
+@long_test
+def test_a_region_that_came_back_and_died_stays_failed_although_another_saw_it_leave():
+    with Region("here") as here, Region("gone", "leave_on_terminate = true\n") as gone, Region("late") as late:
+        (first,), (leaver,), (witness,) = (region.begin(1).servers for region in (here, gone, late))
+        first.cli("server", "join", f"127.0.0.1:{gone.rpc_ports[0]}", f"127.0.0.1:{late.rpc_ports[0]}")
+        know_each_other(here, gone, late)
+        leaver.terminate()
+        until("its leave to be known", lambda: "server1.gone" not in members(first) | members(witness))
+        witness.kill()
+        gone.restart(leaver)
+        until("its return", lambda: members(first).get("server1.gone") == "alive")
+        leaver.kill()
+        until("both to fail", lambda: members(first).get("server1.gone") == members(first)["server1.late"] == "failed", deadline=60)
+        late.restart(witness)
+        until("the witness's report", lambda: members(first)["server1.late"] == "alive")
+        first.api().put("/v1/namespace/later", {"Name": "later"})  # It is applied after all that the report has caused.
+        assert members(first).get("server1.gone") == "failed"
