@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { arrange, type Item, inputOf, plot, remainingMs } from './job_items';
+import type { Job } from '../data/types';
+import { arrange, commandFacts, type Item, inputOf, plot, remainingMs } from './job_items';
 
 const item = (Outcome: string, seconds: number, PeakMemoryBytes: number): Item => ({
   Group: 'g',
@@ -57,4 +58,14 @@ test("an allocation's name gives its input", () => {
     '',
     '',
   ]);
+});
+
+test('an array shows its command and directory', () => {
+  const facts = (Config: object) => commandFacts({ TaskGroups: [{ Tasks: [{ Config }] }] } as Job);
+  expect(facts({ args: ['fit', 'a b', '{}'], directory: '/home/one' })).toEqual({
+    Command: "fit 'a b' {}",
+    Directory: '/home/one',
+  });
+  expect(facts({ shell: ['bash', '-c', 'fit | sort'] })).toEqual({ Command: 'fit | sort' });
+  expect(facts({ image: 'fit:1' })).toEqual({});
 });

@@ -57,6 +57,19 @@ export const isArray = (job: Job): boolean =>
 /** A workflow of several steps opens on its graph instead. */
 export const opensOnItems = (job: Job): boolean => isArray(job) && job.TaskGroups?.length === 1;
 
+/** Returns the command that a group's main task runs, and its directory if it names one. */
+export function commandFacts(job: Job): Record<string, string> {
+  const config = job.TaskGroups?.[0]?.Tasks?.find((one) => !one.Lifecycle)?.Config ?? {};
+  const words = [config.shell, config.command, config.args].flat().filter((one) => typeof one === 'string');
+  const isLine = words.length === 3 && words[1] === '-c';
+  const quoted = words.map((one) => (/^[^\s'"]+$/.test(one) ? one : `'${one.replaceAll("'", "'\\''")}'`));
+  const command = isLine ? (words[2] ?? '').replace(/"\$NOMAD_EACH"/g, '{}') : quoted.join(' ');
+  return {
+    ...(command ? { Command: command } : {}),
+    ...(typeof config.directory === 'string' ? { Directory: config.directory } : {}),
+  };
+}
+
 /** Returns the input of the allocation with this name, such as "fit.run[11]", or "". */
 export function inputOf(each: unknown, allocName: string): string {
   const input: unknown = Array.isArray(each) ? each[Number(allocName.match(/\[(\d+)\]$/)?.[1])] : undefined;

@@ -7,6 +7,7 @@ import { href, param, setParams } from '../../location';
 import { bytes, duration } from '../../logic/format';
 import {
   arrange,
+  commandFacts,
   type Item,
   type ItemGroup,
   type Items,
@@ -21,6 +22,7 @@ import {
 } from '../../logic/job_items';
 import { StatusIcon } from '../../parts/icon';
 import { Problem, Section } from '../../parts/page';
+import { Pairs } from '../../parts/pairs';
 import { Action, now, StatusText } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
 import { to } from '../../router';
@@ -210,6 +212,7 @@ export default function JobItems({ job, row, allocations }: JobTabProps) {
   return (
     <>
       <Age at={at} error={error} />
+      {opensOnItems(job) && <Pairs values={commandFacts(job)} />}
       <Progress job={job} items={data} kinds={kinds} isPaused={verdict?.Word === 'paused'} />
       {row && verdict && (
         <Reasons
