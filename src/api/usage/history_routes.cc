@@ -65,6 +65,9 @@ void add_usage_chart(model::UsageChart& sum, const model::UsageChart& more, std:
         add_usage_values(sum.cards.front().load_percent, cards.load_percent, steps);
         add_usage_values(sum.cards.front().memory_bytes, cards.memory_bytes, steps);
     }
+    sum.card_holders.insert(
+        sum.card_holders.end(), more.card_holders.begin(), more.card_holders.end()
+    );
     sum.releases.insert(sum.releases.end(), more.releases.begin(), more.releases.end());
     sum.memory_kills.insert(
         sum.memory_kills.end(), more.memory_kills.begin(), more.memory_kills.end()
@@ -201,6 +204,21 @@ Outcome read_job_chart(const Request& request, const PathValues& path, const Con
     return query_usage(all_usage_nodes(context, used), query, respond);
 }
 
+LargestNode largest_node(const Context& context) {
+    LargestNode out;
+    for (const model::Node& node : context.state.nodes()) {
+        const state::Slot slot = context.state.node_slot(node.id);
+        if (slot == state::kNoSlot) {
+            continue;
+        }
+        const state::NodeChunk& capacity = context.state.columns().chunk_of(slot);
+        const std::uint32_t place = state::Columns::place_of(slot);
+        out.cpu = std::max<std::int64_t>(out.cpu, capacity.cpu.at(place));
+        out.memory_mb = std::max<std::int64_t>(out.memory_mb, capacity.memory.at(place));
+    }
+    return out;
+}
+
 model::UsageReport merged_usage_report(
     const Context& context, const std::vector<NodeUsageReply>& replies
 ) {
@@ -235,6 +253,7 @@ model::UsageReport merged_usage_report(
             place->second.truncated_reports += truncated;
         }
     }
+    const LargestNode largest = largest_node(context);
     for (auto& [key, merged] : tasks) {
         model::TaskUsageSummary& task = merged.task;
         const bool runs_unrecorded =
@@ -247,6 +266,7 @@ model::UsageReport merged_usage_report(
             task,
             !lacks_history && !runs_unrecorded && merged.truncated_reports == truncated_reports
         );
+        limit_suggestion(task, largest);
         out.tasks.push_back(std::move(task));
     }
     std::ranges::stable_sort(out.tasks, std::greater(), [](const model::TaskUsageSummary& task) {

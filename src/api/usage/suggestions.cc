@@ -102,6 +102,7 @@ void merge_task_usage(model::TaskUsageSummary& sum, const model::TaskUsageSummar
     sum.busiest_cpu = std::max(sum.busiest_cpu, more.busiest_cpu);
     sum.busiest_millicores = std::max(sum.busiest_millicores, more.busiest_millicores);
     sum.peak_memory_bytes = std::max(sum.peak_memory_bytes, more.peak_memory_bytes);
+    sum.has_whole_peak = sum.has_whole_peak && more.has_whole_peak;
     sum.memory_kills += more.memory_kills;
     sum.killed_at_mb = std::max(sum.killed_at_mb, more.killed_at_mb);
     sum.card_seconds += more.card_seconds;
@@ -122,9 +123,12 @@ void suggest_reservation(model::TaskUsageSummary& task, bool is_complete) {
     const bool may_lower = task.note.empty();
 
     const std::int64_t memory_mb = needed_memory_mb(task);
-    const bool may_lower_memory = may_lower && task.memory_kills == 0;
+    const bool may_lower_memory = may_lower && task.memory_kills == 0 && task.has_whole_peak;
     task.suggested_memory_mb =
         may_lower_memory ? memory_mb : std::max(memory_mb, task.reserved_memory_mb);
+    if (may_lower && !task.has_whole_peak) {
+        task.note = "the peak memory is only a lower bound";
+    }
     if (task.memory_kills > 0) {
         task.note = task.memory_kills == 1
                         ? std::string("killed once for lack of memory")
@@ -141,6 +145,17 @@ void suggest_reservation(model::TaskUsageSummary& task, bool is_complete) {
         task.suggested_cpu = rounded_up_to(
             std::max<std::int64_t>(with_headroom(task.busiest_cpu), 1), kSuggestedMhzStep
         );
+    }
+}
+
+void limit_suggestion(model::TaskUsageSummary& task, const LargestNode& largest) {
+    if (largest.cpu > 0 && task.reserved_millicores == 0) {
+        task.suggested_cpu = std::min(task.suggested_cpu, largest.cpu);
+    }
+    if (largest.memory_mb > 0 && task.suggested_memory_mb > largest.memory_mb) {
+        task.suggested_memory_mb = largest.memory_mb;
+        task.note +=
+            task.note.empty() ? "no node has more memory" : ", and no node has more memory";
     }
 }
 

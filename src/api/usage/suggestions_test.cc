@@ -16,7 +16,8 @@ model::TaskUsageSummary oversized_service() {
         .reserved_memory_mb = 4096,
         .mean_cpu = 100,
         .busiest_cpu = 300,
-        .peak_memory_bytes = 400 << 20
+        .peak_memory_bytes = 400 << 20,
+        .has_whole_peak = true
     };
 }
 
@@ -48,6 +49,27 @@ TEST(UsageSuggestions, LowerNothingWithoutEnoughData) {
         EXPECT_EQ(task.suggested_cpu, 2000) << task.note;
         EXPECT_NE(task.note, "");
     }
+}
+
+TEST(UsageSuggestions, KeepTheMemoryIfThePeakIsALowerBoundOnAnyNode) {
+    auto task = oversized_service();
+    auto other = oversized_service();
+    other.has_whole_peak = false;
+    merge_task_usage(task, other);
+    EXPECT_EQ(with_suggestion(task).suggested_memory_mb, 4096);
+    EXPECT_EQ(with_suggestion(task).suggested_cpu, 400);
+}
+
+TEST(UsageSuggestions, FitIntoANode) {
+    auto task = oversized_service();
+    task.memory_kills = 1;
+    task.killed_at_mb = 4096;
+    task.busiest_cpu = 5000;
+    task = with_suggestion(task);
+    limit_suggestion(task, {.cpu = 5200, .memory_mb = 5000});
+    EXPECT_EQ(task.suggested_cpu, 5200);
+    EXPECT_EQ(task.suggested_memory_mb, 5000);
+    EXPECT_EQ(task.note, "killed once for lack of memory, and no node has more memory");
 }
 
 TEST(UsageSuggestions, GiveOneThreadOneCoreAndAWaitingItemAFraction) {

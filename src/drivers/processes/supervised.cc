@@ -201,6 +201,10 @@ void Supervised::on_exit(const supervisor::ExitInfo& exit) {
     }
     {
         const std::scoped_lock lock(mutex_);
+        // File cache that grew after the peak hides it from the supervisor, but not from a reading.
+        MemoryPeak& peak = peaks_[exit.id];
+        peak.is_of_cgroup = exit.has_cgroup_peak;
+        result.peak_memory_bytes = std::max(result.peak_memory_bytes, peak.bytes);
         pids_.erase(exit.id);
         specs_.erase(exit.id);
         if (const auto at = unconfirmed_.find(exit.id); at != unconfirmed_.end()) {
@@ -412,6 +416,7 @@ void Supervised::destroy(const client::TaskId& id, std::function<void(Result<voi
         {
             const std::scoped_lock lock(mutex_);
             exits_.erase(id.str());
+            peaks_.erase(id.str());
             pids_.erase(id.str());
             specs_.erase(id.str());
             unconfirmed_.erase(id.str());
@@ -457,6 +462,25 @@ Result<model::TaskResourceUsage> Supervised::usage(const client::TaskId& id) {
     return sampler_.sample(id.str(), pid, processes, options_.core_mhz);
 }
 
+void Supervised::note_cgroup_memory(const client::TaskId& id, const client::TaskCounters& memory) {
+    const std::scoped_lock lock(mutex_);
+    if (!pids_.contains(id.str())) {
+        return;
+    }
+    MemoryPeak& peak = peaks_[id.str()];
+    peak.is_of_cgroup = memory.high_water_bytes > 0;
+    peak.bytes = std::max(peak.bytes, memory.memory_bytes);
+    if (memory.high_water_bytes > std::exchange(peak.high_water_bytes, memory.high_water_bytes)) {
+        peak.bytes = std::max(peak.bytes, memory.high_water_bytes - memory.reclaimable_bytes);
+    }
+}
+
+bool Supervised::lacks_cgroup_peak(const client::TaskId& id) const {
+    const std::scoped_lock lock(mutex_);
+    const auto found = peaks_.find(id.str());
+    return found != peaks_.end() && !found->second.is_of_cgroup;
+}
+
 Result<client::CounterReader> Supervised::counter_reader(const client::TaskId& id) {
     const int pid = pid_of(id);
     if (pid == 0) {
@@ -465,6 +489,7 @@ Result<client::CounterReader> Supervised::counter_reader(const client::TaskId& i
     const CgroupRoot root = cgroups_of_instance(cgroups_, id);
     return client::CounterReader(
         [this,
+         id,
          pid,
          procs = procs_file(root, id),
          directories = counter_directories(oci_cgroups_path(root, id), root.mode == CgroupMode::V2)](
@@ -476,6 +501,7 @@ Result<client::CounterReader> Supervised::counter_reader(const client::TaskId& i
             if (!cpu_time || !memory) {
                 NL_TRY(processes, sampler_.counters(pid, procs));
             }
+            note_cgroup_memory(id, memory.value_or(client::TaskCounters{}));
             client::TaskCounters out = memory.value_or(processes);
             out.cpu_time = cpu_time.value_or(processes.cpu_time);
             return out;

@@ -80,6 +80,9 @@ public:
     std::string working_directory(const client::TaskId& id);
     Result<model::TaskResourceUsage> usage(const client::TaskId& id);
     Result<client::CounterReader> counter_reader(const client::TaskId& id);
+    /// Returns true if the task's last reading or its exit could measure only single processes, so
+    /// that its peak memory is a lower bound.
+    bool lacks_cgroup_peak(const client::TaskId& id) const;
     /// Ends what runs here although nobody knows it (the local state lost its record). `known` are
     /// TaskId::str() of live instances.
     void destroy_all_but(std::set<std::string> known);
@@ -125,6 +128,7 @@ private:
     void done(const client::TaskId& id, Ticket ticket, Result<void> result);
     void forget_exec(const std::string& name);
     void end_left_execs();
+    void note_cgroup_memory(const client::TaskId& id, const client::TaskCounters& memory);
     class Exec;
 
     Options options_;
@@ -137,6 +141,13 @@ private:
     std::map<std::string, int> pids_;
     /// What the tasks that this agent started were started with.
     std::map<std::string, supervisor::SpawnSpec> specs_;
+    struct MemoryPeak {
+        /// The highest value that the readings have shown, and the last high-water mark.
+        std::int64_t bytes{};
+        std::int64_t high_water_bytes{};
+        bool is_of_cgroup{};
+    };
+    std::map<std::string, MemoryPeak> peaks_;
     /// Programs beside tasks, by their names at the supervisor.
     std::map<std::string, SupervisedExec*> execs_;
     std::uint64_t next_exec_{1};

@@ -97,6 +97,16 @@ void UsageMeter::add(const client::TaskId& id, MeteredTask task, bool is_recover
 
 void UsageMeter::account_time(Instance& instance, Instant now) {
     const Duration elapsed = std::max(now - instance.accounted_at, Duration{});
+    const UsageOwner& owner = instance.task.owner;
+    // close() adds the record's start.
+    const std::int64_t start_ms = std::max(instance.accounted_at - record_start_, Duration{}).ms();
+    const std::int64_t end_ms = std::max((now - record_start_).ms(), start_ms);
+    for (const std::string& id : instance.task.cards) {
+        add_card_hold(
+            cards_[id].row.holds,
+            {owner.namespace_, owner.job_id, owner.job_index, start_ms, end_ms}
+        );
+    }
     instance.accounted_at = instance.accounted_at + elapsed;
     Series& series = series_of(instance);
     series.run_time = series.run_time + elapsed;
@@ -147,6 +157,13 @@ void UsageMeter::sample(
     }
     if (before && counters.memory_kills > before->memory_kills) {
         note_kills(instance, counters.memory_kills - before->memory_kills, now);
+    }
+}
+
+void UsageMeter::note_whole_peak(const client::TaskId& id, bool has_succeeded) {
+    const auto found = instances_.find(id);
+    if (found != instances_.end() && (has_succeeded || !found->second.task.owner.is_batch)) {
+        series_of(found->second).row.has_whole_peak = 1;
     }
 }
 
@@ -250,7 +267,6 @@ void UsageMeter::sample_cards(const std::vector<protocol::CardStatus>& readings,
         const std::int64_t kib = rounded_kib(std::max<std::int64_t>(reading.memory_bytes, 0));
         card.latest = reading;
         card.read_at = now;
-        card.row.id = reading.id;
         card.row.measured_ms += measured_ms;
         card.row.busy_ms += busy_ms;
         raise_peak(card.row.memory_kib, kib);
@@ -301,7 +317,12 @@ UsageRecord UsageMeter::close(Instant now, WallTime wall) {
     }
     std::erase_if(series_, [](const auto& entry) { return entry.second.instances == 0; });
     for (auto& [id, card] : cards_) {
-        if (card.row.measured_ms > 0 || card.row.memory_kib > 0) {
+        for (CardHold& hold : card.row.holds) {
+            hold.start_ms += all.start_ms;
+            hold.end_ms += all.start_ms;
+        }
+        card.row.id = id;
+        if (card.row.measured_ms > 0 || card.row.memory_kib > 0 || !card.row.holds.empty()) {
             all.cards.push_back(std::exchange(card.row, {}));
         }
     }

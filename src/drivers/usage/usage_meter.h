@@ -43,6 +43,9 @@ public:
     /// These ignore an unknown task.
     void sample(const client::TaskId& id, const client::TaskCounters& counters, Instant now);
     void finish(const client::TaskId& id, const client::ExitResult& exit, Instant now);
+    /// Records that a cgroup has counted the task's peak memory. For a batch task, only a
+    /// successful exit counts, because its last moments may need the most. Call it before finish().
+    void note_whole_peak(const client::TaskId& id, bool has_succeeded);
     /// Records the exit of a task that an earlier agent started, and may already have recorded.
     void finish_unwatched(
         const client::TaskId& id, MeteredTask task, client::ExitResult exit, Instant now

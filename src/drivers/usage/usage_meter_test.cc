@@ -60,6 +60,25 @@ protected:
     UsageMeter meter = started(0);
 };
 
+TEST_F(UsageMeterTest, ACardsRowHasEachHolderWithItsPeriod) {
+    meter.add(item(1), task({"a"}), false, at(2));
+    meter.finish(item(1), {}, at(10));
+    meter.add(item(2), task({"a"}), false, at(11));
+    meter.finish(item(2), {}, at(20));
+    meter.add(item(3), task({"a"}, "next"), false, at(30));
+    UsageRecord sum = meter.close(at(60), wall(60));
+    meter.finish(item(3), {}, at(70));
+    merge_usage_record(sum, meter.close(at(120), wall(120)));
+    std::vector<std::string> periods;
+    const std::int64_t start_ms = Duration{wall(0).unix_ns}.ms();
+    for (const CardHold& hold : sum.cards.at(0).holds) {
+        periods.push_back(
+            fmt::format("{} {} {}", hold.job_id, hold.start_ms - start_ms, hold.end_ms - start_ms)
+        );
+    }
+    EXPECT_EQ(periods, (std::vector<std::string>{"fit 2000 20000", "next 30000 70000"}));
+}
+
 TEST_F(UsageMeterTest, AnArrayIsOneRowThatIncludesItemsWithoutAReading) {
     meter.add(item(1), task(), false, at(0));
     meter.add(item(2), task(), false, at(0));

@@ -25,7 +25,8 @@ void merge_usage_row(UsageRow& sum, const UsageRow& more) {
           &UsageRow::limit_mb,
           &UsageRow::instance_memory_kib,
           &UsageRow::killed_at_mb,
-          &UsageRow::last_kill_ms}) {
+          &UsageRow::last_kill_ms,
+          &UsageRow::has_whole_peak}) {
         sum.*field = std::max(sum.*field, more.*field);
     }
 }
@@ -49,6 +50,23 @@ void merge_usage_rows(std::vector<UsageRow>& sum, const std::vector<UsageRow>& m
 }
 
 }  // namespace
+
+void add_card_hold(std::vector<CardHold>& holds, const CardHold& hold) {
+    constexpr std::int64_t kGapMaxMs = 5000;
+    const auto earlier =
+        std::ranges::find_if(holds.rbegin(), holds.rend(), [&](const CardHold& one) {
+            return one.job_id == hold.job_id && one.namespace_ == hold.namespace_ &&
+                   hold.start_ms <= one.end_ms + kGapMaxMs &&
+                   one.start_ms <= hold.end_ms + kGapMaxMs;
+        });
+    if (earlier != holds.rend()) {
+        earlier->job_index = std::min(earlier->job_index, hold.job_index);
+        earlier->start_ms = std::min(earlier->start_ms, hold.start_ms);
+        earlier->end_ms = std::max(earlier->end_ms, hold.end_ms);
+    } else if (holds.size() < kCardHoldsMax) {
+        holds.push_back(hold);
+    }
+}
 
 UsageKey usage_key(const UsageOwner& owner) {
     return {owner.namespace_, owner.job_id, owner.group, owner.task};
@@ -80,6 +98,9 @@ void merge_usage_record(UsageRecord& sum, const UsageRecord& more) {
         known->measured_ms += card.measured_ms;
         known->busy_ms += card.busy_ms;
         known->memory_kib = std::max(known->memory_kib, card.memory_kib);
+        for (const CardHold& hold : card.holds) {
+            add_card_hold(known->holds, hold);
+        }
     }
 }
 

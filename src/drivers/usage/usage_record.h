@@ -82,6 +82,9 @@ struct UsageRow {
     std::int64_t instance_memory_kib{};
     std::int64_t killed_at_mb{};
     std::int64_t last_kill_ms{};
+    /// 1 if the peak of a running service, or of a whole successful run, is more than a lower
+    /// bound.
+    std::int64_t has_whole_peak{};
 
     NL_FIELDS(
         UsageRow,
@@ -100,9 +103,27 @@ struct UsageRow {
         (13, limit_mb),
         (14, instance_memory_kib),
         (15, killed_at_mb),
-        (16, last_kill_ms)
+        (16, last_kill_ms),
+        (17, has_whole_peak)
     )
 };
+
+/// The most periods that a record keeps for one card. It drops the later ones.
+inline constexpr std::size_t kCardHoldsMax = 1000;
+
+/// A period during which a job has held a card.
+struct CardHold {
+    std::string namespace_{};
+    std::string job_id{};
+    std::uint64_t job_index{};
+    std::int64_t start_ms{};
+    std::int64_t end_ms{};
+
+    NL_FIELDS(CardHold, (1, namespace_), (2, job_id), (3, job_index), (4, start_ms), (5, end_ms))
+};
+
+/// Extends an earlier period of the job if the gap is short, as between two items of an array.
+void add_card_hold(std::vector<CardHold>& holds, const CardHold& hold);
 
 struct CardRow {
     std::string id{};
@@ -110,8 +131,9 @@ struct CardRow {
     std::int64_t measured_ms{};
     std::int64_t busy_ms{};
     std::int64_t memory_kib{};
+    std::vector<CardHold> holds{};
 
-    NL_FIELDS(CardRow, (1, id), (2, measured_ms), (3, busy_ms), (4, memory_kib))
+    NL_FIELDS(CardRow, (1, id), (2, measured_ms), (3, busy_ms), (4, memory_kib), (5, holds))
 };
 
 /// The usage of a node during about a minute, or during an hour.

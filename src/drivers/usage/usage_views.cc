@@ -163,6 +163,57 @@ std::vector<JobName> largest_jobs(const protocol::UsageQuery& query, const Usage
     return out;
 }
 
+/// Collects who has held each card during a chart's period.
+class CardHistory {
+public:
+    explicit CardHistory(const protocol::UsageQuery& query) : query_(&query) {}
+
+    void add(const UsageRecord& record) {
+        for (const CardRow& card : record.cards) {
+            for (CardHold hold : card.holds) {
+                const UsageOwner owner{
+                    .namespace_ = hold.namespace_,
+                    .job_id = hold.job_id,
+                    .job_index = hold.job_index
+                };
+                const bool is_of_node = query_->view == protocol::UsageView::NodeChart;
+                if (hold.end_ms < query_->start_ms ||
+                    (!is_of_node && !selects_owner(*query_, owner))) {
+                    continue;
+                }
+                if (!may_name_owner(*query_, owner)) {
+                    hold.namespace_ = hold.job_id = "";
+                }
+                std::vector<CardHold>& holds = holds_[card.id];
+                if (holds.size() == kCardHoldsMax) {
+                    holds.erase(holds.begin());
+                }
+                add_card_hold(holds, hold);
+            }
+        }
+    }
+
+    std::vector<model::CardPeriod> periods() const {
+        std::vector<model::CardPeriod> out;
+        for (const auto& [card, holds] : holds_) {
+            for (const CardHold& hold : holds) {
+                out.push_back(
+                    {card,
+                     hold.namespace_,
+                     hold.job_id,
+                     milliseconds(hold.start_ms).ns,
+                     milliseconds(hold.end_ms).ns}
+                );
+            }
+        }
+        return out;
+    }
+
+private:
+    const protocol::UsageQuery* query_;
+    std::map<std::string, std::vector<CardHold>> holds_;
+};
+
 void add_row_to_summary(
     const UsageRecord& record, const UsageRow& row, model::TaskUsageSummary& sum
 ) {
@@ -184,6 +235,7 @@ void add_row_to_summary(
     sum.reserved_millicores = owner.millicores;
     sum.reserved_memory_mb = owner.memory_mb;
     sum.peak_memory_bytes = std::max(sum.peak_memory_bytes, row.instance_memory_kib * kViewKib);
+    sum.has_whole_peak = sum.has_whole_peak || row.has_whole_peak > 0;
     sum.memory_kills += row.memory_kills;
     sum.killed_at_mb = std::max(sum.killed_at_mb, row.killed_at_mb);
     sum.card_seconds += static_cast<double>(row.card_ms) / 1000;
@@ -218,7 +270,9 @@ model::UsageChart node_usage_chart(const protocol::UsageQuery& query, const Usag
         ChartSteps memory_kib;
     };
     std::map<std::string, CardSteps> cards;
+    CardHistory holders(query);
     source.scan([&](const UsageRecord& record) {
+        holders.add(record);
         const std::vector<StepShare> steps = steps_of_record(query, record);
         covered.add(steps, record.covered_ms);
         cpu.add(steps, record.cpu_ms);
@@ -235,6 +289,10 @@ model::UsageChart node_usage_chart(const protocol::UsageQuery& query, const Usag
             jobs_memory.at(place).add(steps, row.memory_kib_seconds);
         }
         for (const CardRow& row : record.cards) {
+            // A card whose driver reports nothing has only holders.
+            if (row.measured_ms == 0 && row.memory_kib == 0) {
+                continue;
+            }
             CardSteps& card =
                 cards.try_emplace(row.id, CardSteps{empty, empty, empty}).first->second;
             card.measured.add(steps, row.measured_ms);
@@ -266,6 +324,7 @@ model::UsageChart node_usage_chart(const protocol::UsageQuery& query, const Usag
              .memory_bytes = card.memory_kib.scaled(kViewKib)}
         );
     }
+    out.card_holders = holders.periods();
     out.gaps = gaps_in_steps(query, source, covered);
     return out;
 }
@@ -282,7 +341,9 @@ model::UsageChart job_usage_chart(const protocol::UsageQuery& query, const Usage
     ChartSteps card_memory = empty;
     std::map<std::int64_t, std::uint64_t> releases;
     std::map<std::int64_t, model::MemoryKillMark> kills;
+    CardHistory holders(query);
     source.scan([&](const UsageRecord& record) {
+        holders.add(record);
         const std::vector<StepShare> steps = steps_of_record(query, record);
         covered.add(steps, record.covered_ms);
         std::optional<UsageRow> sum;
@@ -330,6 +391,7 @@ model::UsageChart job_usage_chart(const protocol::UsageQuery& query, const Usage
     out.reserved.millicores = reserved_cpu.scaled(1);
     out.reserved.memory_bytes = reserved_memory.scaled(kViewMib);
     out.limit_bytes = limit.scaled(kViewMib);
+    out.card_holders = holders.periods();
     if (card_busy.has_any() || card_memory.has_any()) {
         out.cards.push_back(
             {.load_percent = card_busy.per(covered, 100),

@@ -26,6 +26,20 @@ struct UsageSeries {
     NL_FIELDS(UsageSeries, (1, namespace_), (2, job_id), (3, millicores), (4, memory_bytes))
 };
 
+/// A period during which a job has held a GPU.
+struct CardPeriod {
+    std::string card_id{};
+    /// Both are empty if the caller may not see the job.
+    std::string namespace_{};
+    std::string job_id{};
+    std::int64_t start_time{};
+    std::int64_t end_time{};
+
+    NL_FIELDS(
+        CardPeriod, (1, card_id), (2, namespace_), (3, job_id), (4, start_time), (5, end_time)
+    )
+};
+
 struct CardSeries {
     /// The GPU's ID. It is empty for the sum over a job's GPUs, whose load can exceed 100.
     std::string id{};
@@ -73,6 +87,8 @@ struct UsageChart {
     UsageSeries reserved{};
     std::vector<CardSeries> cards{};
     std::vector<UsageGap> gaps{};
+    /// The latest periods, up to 1,000 for each card.
+    std::vector<CardPeriod> card_holders{};
 
     /// For a node: the mean usage of its largest visible jobs, and that of all others together.
     std::vector<UsageSeries> jobs{};
@@ -95,7 +111,8 @@ struct UsageChart {
         (8, other_jobs),
         (9, limit_bytes),
         (10, releases),
-        (11, memory_kills)
+        (11, memory_kills),
+        (12, card_holders)
     )
 };
 
@@ -128,6 +145,8 @@ struct TaskUsageSummary {
     std::int64_t busiest_cpu{};
     std::int64_t busiest_millicores{};
     std::int64_t peak_memory_bytes{};
+    /// False if that is only a lower bound.
+    bool has_whole_peak{};
     std::int64_t memory_kills{};
     /// The highest limit at which an instance was killed.
     std::int64_t killed_at_mb{};
@@ -170,7 +189,8 @@ struct TaskUsageSummary {
         (24, suggested_cpu),
         (25, suggested_millicores),
         (26, suggested_memory_mb),
-        (27, note)
+        (27, note),
+        (28, has_whole_peak)
     )
 };
 

@@ -148,6 +148,8 @@ def test_a_simulated_cards_holder_and_load_are_visible(tmp_path, monkeypatch):
         assert re.search(r"GPU-\d{8} +node1 +train +in (1h59m|2h)\S* +80% +0/8192", screen), screen
         assert re.search(r"GPU-\d{8} +node1 +free +- +80%", screen), screen
         assert len(until("the cards' series", lambda: node_chart(agent)["Cards"])) == 2
+        for chart in (node_chart(agent), agent.api().get("/v1/usage/job/train")):
+            assert [(one["JobID"], one["CardID"][:4]) for one in chart["CardHolders"]] == [("train", "GPU-")]
 
         # A new agent measures its cards at once. A driver that hangs must not keep it from stopping.
         agent.terminate()

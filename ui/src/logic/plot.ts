@@ -22,6 +22,8 @@ export interface Mark {
 export interface Plot {
   title: string;
   unit: 'cores' | 'megabytes' | 'percent';
+  /** What the legend's numbers are while no step is pointed at. */
+  summary: string;
   /** The start of the first step and the length of each, in milliseconds. */
   start: number;
   step: number;

@@ -3,6 +3,7 @@ import { edgeTimes, edgeValues, paintOrder } from './plot';
 import {
   gapText,
   hasUsage,
+  holderTexts,
   jobPlots,
   nodePlots,
   rangeOf,
@@ -43,6 +44,16 @@ test("a node's jobs are stacked, and a gap stays a gap", () => {
     ['Reserved', 1, null, 1],
     ['Capacity', 8, 8, 8],
     ['Whole machine', 4, null, 2],
+  ]);
+});
+
+test("a legend does not call a mean a peak, and a hidden card's holder has no name", () => {
+  expect(nodePlots(chart, { cores: 8, megabytes: 0 })[1]?.summary).toContain('mean');
+  const held = { CardID: 'GPU-11111111-aaaa', Namespace: 'user.one', JobID: 'fit', StartTime: 60e9, EndTime: 120e9 };
+  const texts = holderTexts({ ...chart, CardHolders: [held, { ...held, JobID: '', EndTime: 180e9 }] }, 'utc');
+  expect(texts.map((text) => text.split(' from ')[0])).toEqual([
+    'Another job held GPU-11111111',
+    'user.one/fit held GPU-11111111',
   ]);
 });
 

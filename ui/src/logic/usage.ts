@@ -27,6 +27,8 @@ export interface UsageChart {
   Reserved: UsageSeries;
   Cards: { ID: string; LoadPercent: Measured; MemoryBytes: Measured }[] | null;
   Gaps: UsageGap[] | null;
+  /** Older servers omit it. */
+  CardHolders?: { CardID: string; Namespace: string; JobID: string; StartTime: number; EndTime: number }[] | null;
   Jobs: UsageSeries[] | null;
   OtherJobs: UsageSeries;
   LimitBytes: Measured;
@@ -78,6 +80,8 @@ export const rangeOf = (text: string): Range => (Object.hasOwn(RANGES, text) ? (
 
 const MIB = 1024 * 1024;
 const SERIES_COLORS = 8;
+const HIGHEST = 'highest values';
+const HIGHEST_MEAN = 'highest mean of a step';
 
 export const cores = (count: number): string => plural(Number(count.toFixed(count < 10 ? 2 : 1)), 'core');
 export const FORMATS: Record<Plot['unit'], (value: number) => string> = {
@@ -89,6 +93,8 @@ export const FORMATS: Record<Plot['unit'], (value: number) => string> = {
 /** Keeps enough of a UUID such as "GPU-1f2e3d4c-…" to tell cards apart. */
 export const cardName = (id: string): string => (/^(GPU|MIG)-/.test(id) ? id.slice(0, 12) : id);
 
+const jobName = (job: { Namespace: string; JobID: string }): string =>
+  job.Namespace === 'default' ? job.JobID : `${job.Namespace}/${job.JobID}`;
 const colorAt = (place: number): string => `--series-${(place % SERIES_COLORS) + 1}`;
 const scaled = (values: Measured, unit: number): Values => (values ?? []).map((one) => (one < 0 ? null : one / unit));
 const isUsed = (one: Series): boolean => (peakOf(one.values) ?? 0) > 0;
@@ -106,6 +112,7 @@ function cardPlots(chart: UsageChart, marks: Mark[]): Plot[] {
   const plot = (title: string, unit: Plot['unit'], field: 'LoadPercent' | 'MemoryBytes', divisor: number): Plot => ({
     title,
     unit,
+    summary: unit === 'percent' ? HIGHEST_MEAN : HIGHEST,
     ...periodOf(chart),
     marks,
     series: (chart.Cards ?? []).map(
@@ -127,7 +134,7 @@ export function nodePlots(chart: UsageChart, capacity: { cores: number; megabyte
   const plots = RESOURCES.map(({ title, unit, of }): Plot => {
     const jobs = (chart.Jobs ?? []).map(
       (job, place): Series => ({
-        name: job.Namespace === 'default' ? job.JobID : `${job.Namespace}/${job.JobID}`,
+        name: jobName(job),
         values: of(job),
         color: colorAt(place),
         style: 'area',
@@ -140,7 +147,9 @@ export function nodePlots(chart: UsageChart, capacity: { cores: number; megabyte
       { name: 'Capacity', values: machine.map(() => capacity[unit]), color: '--dim', style: 'dotted' },
     ];
     const whole: Series = { name: 'Whole machine', values: machine, color: '--text', style: 'line' };
-    return { title, unit, ...periodOf(chart), marks: [], series: [...jobs, ...optional.filter(isUsed), whole] };
+    const summary = unit === 'cores' ? HIGHEST_MEAN : "each job's highest mean of a step, and the machine's peak";
+    const series = [...jobs, ...optional.filter(isUsed), whole];
+    return { title, unit, summary, ...periodOf(chart), marks: [], series };
   });
   return [...plots, ...cardPlots(chart, [])];
 }
@@ -160,6 +169,7 @@ export function jobPlots(chart: UsageChart): Plot[] {
     return {
       title,
       unit,
+      summary: isMemory ? HIGHEST : HIGHEST_MEAN,
       ...periodOf(chart),
       marks: isMemory ? [...releases, ...killMarks(chart)] : releases,
       series: [
@@ -171,6 +181,15 @@ export function jobPlots(chart: UsageChart): Plot[] {
   });
   return [...plots, ...cardPlots(chart, releases)];
 }
+
+/** Says who has held each card, the latest first. */
+export const holderTexts = (chart: UsageChart, zone: 'local' | 'utc'): string[] =>
+  [...(chart.CardHolders ?? [])]
+    .sort((a, b) => b.EndTime - a.EndTime)
+    .map((one) => {
+      const period = `from ${dayAndTime(one.StartTime / 1e6, zone)} to ${dayAndTime(one.EndTime / 1e6, zone)}`;
+      return `${one.JobID ? jobName(one) : 'Another job'} held ${cardName(one.CardID)} ${period}.`;
+    });
 
 export function gapText(gap: UsageGap, zone: 'local' | 'utc'): string {
   const period = gap.EndTime

@@ -131,7 +131,7 @@ export default function TimeChart({ plot }: { plot: Plot }) {
       <figcaption>
         <b>{plot.title}</b>
         <span class="dim">
-          {step === undefined ? 'highest values' : dayAndTime(plot.start + step * plot.step, zone)}
+          {step === undefined ? plot.summary : dayAndTime(plot.start + step * plot.step, zone)}
         </span>
       </figcaption>
       <div class="time-chart-canvas" ref={box} style={{ height: `${HEIGHT}px` }} aria-hidden="true" />

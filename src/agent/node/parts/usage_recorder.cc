@@ -226,10 +226,18 @@ void UsageRecorder::end_task(const client::TaskId& id, const client::ExitResult&
     }
     const Phase phase = entry.mapped();
     const Instant now = io::now();
+    const bool has_whole_peak =
+        exit.peak_memory_bytes > 0 && !drivers_->registry().supervised().lacks_cgroup_peak(id);
+    const auto finish = [this, id, exit, has_whole_peak, now] {
+        if (has_whole_peak) {
+            meter_->note_whole_peak(id, exit.succeeded());
+        }
+        meter_->finish(id, exit, now);
+    };
     if (phase == Phase::Metered) {
-        loop_.must_post([this, id, exit, now] {
+        loop_.must_post([this, id, finish] {
             watched_.erase(id);
-            meter_->finish(id, exit, now);
+            finish();
         });
         return;
     }
@@ -237,14 +245,14 @@ void UsageRecorder::end_task(const client::TaskId& id, const client::ExitResult&
     if (!task) {
         return;
     }
-    static_cast<void>(loop_.post([this, id, one = *task, exit, phase, now] {
+    static_cast<void>(loop_.post([this, id, one = *task, exit, phase, finish, now] {
         has_seen_task_ = true;
         if (phase == Phase::Recovering) {
             meter_->finish_unwatched(id, one, exit, now);
             return;
         }
         meter_->add(id, one, false, now);
-        meter_->finish(id, exit, now);
+        finish();
     }));
 }
 
@@ -277,6 +285,10 @@ void UsageRecorder::read_task(const client::TaskId& id, Watched& task) {
         return;
     }
     meter_->sample(id, *counters, now);
+    if (counters->high_water_bytes > 0 &&
+        !drivers_->registry().supervised().lacks_cgroup_peak(id)) {
+        meter_->note_whole_peak(id, false);
+    }
     task.due = now + reading_interval(task.driver, now - task.since);
 }
 

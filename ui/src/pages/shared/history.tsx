@@ -6,7 +6,16 @@ import { Age } from '../../frame';
 import { param, setParams } from '../../location';
 import { dayAndTime } from '../../logic/format';
 import type { Plot } from '../../logic/plot';
-import { gapText, hasUsage, killMarks, RANGES, rangeOf, releaseMarks, type UsageChart } from '../../logic/usage';
+import {
+  gapText,
+  hasUsage,
+  holderTexts,
+  killMarks,
+  RANGES,
+  rangeOf,
+  releaseMarks,
+  type UsageChart,
+} from '../../logic/usage';
 import { StatusIcon } from '../../parts/icon';
 import { lazyPart } from '../../parts/lazy';
 import { Problem, Section } from '../../parts/page';
@@ -33,6 +42,7 @@ export function UsageHistory({ path, query, plotsOf }: HistoryProps) {
   const plots = useMemo(() => (data && hasUsage(data) ? plotsOf(data) : []), [data, plotsOf]);
   const zone = times.value === 'utc' ? 'utc' : 'local';
   const gaps = (data?.Gaps ?? []).map((one) => gapText(one, zone));
+  const holders = data ? holderTexts(data, zone) : [];
   const marks = data ? [...releaseMarks(data), ...killMarks(data)].sort((a, b) => b.at - a.at) : [];
   return (
     <Section
@@ -69,6 +79,16 @@ export function UsageHistory({ path, query, plotsOf }: HistoryProps) {
           <TimeChart key={plot.title} plot={plot} />
         ))}
       </div>
+      {holders.length > 0 && (
+        <details>
+          <summary>Who held the GPUs</summary>
+          <ul class="history-notes">
+            {holders.map((text) => (
+              <li key={text}>{text}</li>
+            ))}
+          </ul>
+        </details>
+      )}
       {plots.length > 0 && marks.length > 0 && (
         <ul class="history-notes" aria-label="Releases and memory kills">
           {marks.slice(0, MARKS_SHOWN).map((mark) => (
