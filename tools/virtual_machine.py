@@ -71,9 +71,9 @@ def make_disk(tree: str, size_gb: int) -> str:
     return disk
 
 
-def make_debian13(packages: tuple[str, ...]) -> str:
+def make_debian13(packages: tuple[str, ...], name: str = "debian13") -> str:
     """Returns the cached root directory of a Debian 13 with systemd, its own kernel and these packages."""
-    tree = WORK + "/debian13"
+    tree = f"{WORK}/{name}"
     included = ",".join(("systemd-sysv", "udev", "dbus", "linux-image-cloud-amd64", *packages))
     made = Path(tree, "made")
     if not made.exists() or made.read_text() != included:
