@@ -47,7 +47,7 @@ add_custom_command(
 target_sources(nl_containerd_proto PRIVATE ${ctr_proto}/csi.pb.cc)
 
 nl_module(drivers os BRIEF_OPTIMISING PRECOMPILE client/driver.h filesystem io/log.h
-  DEPS base crypto env model wire compose protocol server client api io balancer supervisor LIBS nl_io_http nl_containerd_proto Threads::Threads CURL::libcurl LibArchive::LibArchive EXCLUDE "/programs/")
+  DEPS base crypto env model wire compose slurm protocol server client api io balancer supervisor LIBS nl_io_http nl_containerd_proto Threads::Threads CURL::libcurl LibArchive::LibArchive EXCLUDE "/programs/")
 
 # These take a program in, so they are compiled by themselves, and again when it changes.
 set_source_files_properties(oci/shim.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON OBJECT_DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-shim"

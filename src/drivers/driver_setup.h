@@ -15,6 +15,8 @@
 
 namespace nl::drivers {
 
+class MountWatch;
+
 struct RegistryOptions {
     /// The absolute paths of the client's state and allocation directories.
     std::string state_dir;
@@ -42,6 +44,10 @@ struct RegistryOptions {
     NetworkOptions network;
     /// Receives the results of `perform_network`, on any thread.
     NetworkManager::OnDone on_network;
+    /// The driver `user` starts it if the node has a team. It may be null.
+    std::shared_ptr<MountWatch> mounts{};
+    /// Where that driver may link Slurm's commands, so that all members can run them.
+    std::string slurm_directory{};
 };
 
 class DriverSetup {

@@ -35,6 +35,7 @@ public:
     void scale_item_weights(std::int64_t scale);
     /// Sets up and tears down networks of allocations; answers come as `on_network`.
     NetworkManager& network() { return *network_; }
+    MountWatch* mounts() const { return options_.mounts.get(); }
 
 private:
     Registry(RegistryOptions options, EventSink sink);

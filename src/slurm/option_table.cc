@@ -19,12 +19,12 @@ struct OptionRow {
 constexpr OptionRow kOptionRows[] = {
     {"sbatch srun salloc", Support::Applied,
      "b:begin= D:chdir/workdir= M:clusters/cluster=~ comment= cpus-per-gpu= c:cpus-per-task= "
-     "d:dependency= x:exclude= exclusive? gpu-bind=~ G:gpus= gpus-per-node= gpus-per-task= gres= "
+     "C:constraint= d:dependency= x:exclude= exclusive? gpu-bind=~ G:gpus= gpus-per-node= gpus-per-task= gres= "
      "h:help/usage H:hold J:job-name= mem= mem-per-cpu= mem-per-gpu= mincpus= w:nodelist= N:nodes= "
      "n:ntasks= ntasks-per-gpu=~ ntasks-per-node/tasks-per-node= O:overcommit~ p:partition= "
      "Q:quiet signal= t:time= V:version wckey="},
     {"sbatch srun salloc", Support::Ignored,
-     "A:account= C:constraint= L:licenses=~ mail-type= mail-user= nice? prefer= priority=~ q:qos= "
+     "A:account= L:licenses=~ mail-type= mail-user= nice? prefer= priority=~ q:qos= "
      "tmp=~"},
     {"sbatch srun salloc", Support::Accepted,
      "acctg-freq=~ contiguous cores-per-socket=~ cpu-freq=~ delay-boot=~ m:distribution=~ "

@@ -3,6 +3,7 @@
 #include "base/failure.h"
 #include "base/letters.h"
 #include "base/strings.h"
+#include "slurm/features.h"
 
 #include <algorithm>
 #include <numeric>
@@ -131,11 +132,30 @@ bool has_equal_without_gpus(const Node& largest, const std::vector<Node>& nodes)
     return std::ranges::count(nodes, size, size_of_node) > 0;
 }
 
-/// Returns the first of the request's partitions that is a pool or a declared name, or "".
+bool is_in_mapped_partition(const Node& node, const std::string& name) {
+    return std::ranges::count(node.mapped_partitions, name) > 0;
+}
+
+bool is_mapped_partition(const Cluster& cluster, const std::string& name) {
+    return std::ranges::any_of(cluster.nodes, [&](const Node& node) {
+        return is_in_mapped_partition(node, name);
+    });
+}
+
+std::set<std::string> declared_features(const Cluster& cluster) {
+    std::set<std::string> out;
+    for (const Node& node : cluster.nodes) {
+        out.insert(node.features.begin(), node.features.end());
+    }
+    return out;
+}
+
+/// Returns the first of the request's partitions that is a pool, mapped or declared, or "".
 std::string known_partition(const Request& request, const Cluster& cluster) {
     for (const std::string& name : split_list(request.options.text("partition"))) {
         if (std::ranges::count(cluster.nodes, name, &Node::partition) > 0 ||
-            std::ranges::count(cluster.partitions, name) > 0) {
+            std::ranges::count(cluster.partitions, name) > 0 ||
+            is_mapped_partition(cluster, name)) {
             return name;
         }
     }
@@ -145,11 +165,16 @@ std::string known_partition(const Request& request, const Cluster& cluster) {
 std::string foreign_options(const Request& request, const Cluster& cluster, bool has_model) {
     const Options& options = request.options;
     const bool has_partition = !split_list(options.text("partition")).empty();
+    const std::set<std::string> declared = declared_features(cluster);
+    std::vector<std::string> foreign_features = features_in(options.text("constraint"));
+    const bool has_feature = std::erase_if(foreign_features, [&](const std::string& name) {
+                                 return declared.contains(name);
+                             }) > 0;
     const std::pair<const char*, bool> candidates[] = {
         {"partition", has_partition && known_partition(request, cluster).empty()},
         {"account", std::ranges::count(cluster.accounts, options.text("account")) == 0},
         {"qos", true},
-        {"constraint", true},
+        {"constraint", !has_feature},
         {"prefer", true},
         {"nice", true},
         {"priority", true},
@@ -165,6 +190,9 @@ std::string foreign_options(const Request& request, const Cluster& cluster, bool
         if (is_foreign && options.has(name)) {
             names.push_back(fmt::format("--{}={}", name, options.text(name)));
         }
+    }
+    for (const std::string& name : has_feature ? foreign_features : std::vector<std::string>()) {
+        names.push_back("the feature " + name);
     }
     for (const std::string& resource : request.foreign_resources) {
         names.push_back("--gres=" + resource);
@@ -265,18 +293,47 @@ std::vector<std::string> named_nodes(const Request& request, const Cluster& clus
     return out;
 }
 
+std::vector<std::string> unselected_nodes(const Request& request, const Cluster& cluster) {
+    std::vector<std::string> mapped = split_list(request.options.text("partition"));
+    const bool names_pool =
+        std::ranges::find_first_of(cluster.nodes, mapped, {}, &Node::partition) !=
+        cluster.nodes.end();
+    std::erase_if(mapped, [&](const std::string& name) {
+        return names_pool || !is_mapped_partition(cluster, name);
+    });
+    const std::set<std::string> declared = declared_features(cluster);
+    std::vector<std::string> out;
+    for (const Node& node : cluster.nodes) {
+        const bool is_in_partition =
+            mapped.empty() ||
+            std::ranges::find_first_of(mapped, node.mapped_partitions) != mapped.end();
+        if (!is_in_partition ||
+            !satisfies_constraint(request.options.text("constraint"), node.features, declared)
+                 .value_or(true)) {
+            out.push_back(node.name);
+        }
+    }
+    return out;
+}
+
 std::string choose_partition(const Request& request, const Cluster& cluster) {
-    const std::vector<Node>& nodes = cluster.nodes;
     for (const std::string& name : split_list(request.options.text("partition"))) {
-        if (std::ranges::count(nodes, name, &Node::partition) > 0) {
+        if (std::ranges::count(cluster.nodes, name, &Node::partition) > 0) {
             return name;
         }
     }
+    std::vector<Node> nodes = cluster.nodes;
+    std::erase_if(nodes, [unselected = unselected_nodes(request, cluster)](const Node& node) {
+        return std::ranges::count(unselected, node.name) > 0;
+    });
     const auto named = std::ranges::find_first_of(nodes, request.nodes, {}, &Node::name);
     if (named != nodes.end()) {
         return named->partition;
     }
-    const std::string usual = default_partition(nodes);
+    std::string usual = default_partition(cluster.nodes);
+    if (!nodes.empty() && std::ranges::count(nodes, usual, &Node::partition) == 0) {
+        usual = nodes.front().partition;
+    }
     std::string with_model;
     for (const Node& node : nodes) {
         if (has_gpu_model(node, request.gpu_model) && with_model != usual) {
@@ -302,6 +359,15 @@ Result<Placement> place(
             "no node in the partition {} satisfies --nodelist and --exclude: see sinfo", partition
         );
     }
+    std::erase_if(left, [unselected = unselected_nodes(request, cluster)](const Node& node) {
+        return std::ranges::count(unselected, node.name) > 0;
+    });
+    if (left.empty()) {
+        return failure(
+            "no node satisfies --partition and --constraint with the other options: see sinfo -N "
+            "-o '%N %P %f'"
+        );
+    }
     const bool has_model = std::ranges::any_of(cluster.nodes, [&](const Node& node) {
         return has_gpu_model(node, request.gpu_model);
     });
@@ -316,7 +382,14 @@ Result<Placement> place(
     );
     const std::int64_t memory_mb = request.memory_mb.value_or(0);
     NL_TRY_VOID(keep_nodes_with(left, memory_mb, &Node::memory_mb, "MiB of memory", "--mem"));
-    const std::string asked = known_partition(request, cluster);
+    std::string asked = known_partition(request, cluster);
+    for (const std::string& name : split_list(request.options.text("partition"))) {
+        // A declared name that precedes a mapped one has selected nothing.
+        asked = !is_mapped_partition(cluster, asked) && asked != partition &&
+                        is_mapped_partition(cluster, name)
+                    ? name
+                    : asked;
+    }
     const bool is_declared =
         !asked.empty() && std::ranges::count(cluster.nodes, asked, &Node::partition) == 0;
     Placement out{

@@ -35,6 +35,9 @@ struct Node {
     std::string reason{};
     std::string reason_user{};
     std::int64_t reason_time{};
+    /// What the node declares: further partitions, and the features for --constraint.
+    std::vector<std::string> mapped_partitions{};
+    std::vector<std::string> features{};
 };
 
 struct Cluster {
@@ -73,8 +76,11 @@ struct Placement {
 /// Returns the nodes of --nodelist, without the unknown ones if it is in an #SBATCH line.
 std::vector<std::string> named_nodes(const Request& request, const Cluster& cluster);
 
+/// Returns the nodes that a mapped partition or a declared feature rules out.
+std::vector<std::string> unselected_nodes(const Request& request, const Cluster& cluster);
+
 /// Returns the first of the request's partitions that is a node pool. Otherwise it returns that of
-/// the request's node or GPU model, or the default one.
+/// the request's node, GPU model or selected nodes, or the default one.
 std::string choose_partition(const Request& request, const Cluster& cluster);
 
 /// Fails if no usable node of the partition could ever hold the job.

@@ -7,6 +7,7 @@
 #include "slurm/reports.h"
 
 #include <algorithm>
+#include <set>
 
 namespace nl::slurm {
 namespace {
@@ -76,6 +77,10 @@ std::string gpu_list(const Node& node, const Map<std::int64_t>& counts) {
     return models.empty() ? "(null)" : fmt::format("{}", fmt::join(models, ","));
 }
 
+std::string feature_list(const Node& node) {
+    return node.features.empty() ? "(null)" : fmt::format("{}", fmt::join(node.features, ","));
+}
+
 bool is_unavailable(const Node& node) {
     return !node.is_up || node.is_draining;
 }
@@ -133,10 +138,10 @@ constexpr NodeField kNodeFields[] = {
     {{0, "allocmem", "ALLOCMEM"}, [](Group g) { return std::to_string(g.first().used_memory_mb); }},
     {{0, "gresused", "GRES_USED"}, [](Group g) { return gpu_list(g.first(), g.first().used_gpus); }
     },
-    {{'b', "features_act", "ACTIVE_FEATURES", "(null)"}},
+    {{'b', "features_act", "ACTIVE_FEATURES"}, [](Group g) { return feature_list(g.first()); }},
     {{'d', "disk", "TMP_DISK", "N/A"}},
     {{'e', "freemem", "FREE_MEM", "N/A"}},
-    {{'f', "features", "AVAIL_FEATURES", "(null)"}},
+    {{'f', "features", "AVAIL_FEATURES"}, [](Group g) { return feature_list(g.first()); }},
     {{'g', "groups", "GROUPS", "all"}},
     {{'h', "oversubscribe", "OVERSUBSCRIBE", "NO"}},
     {{'O', "cpusload", "CPU_LOAD", "N/A"}},
@@ -185,13 +190,21 @@ Result<void> select_node_states(const Options& options, std::vector<Node>& nodes
     return {};
 }
 
-/// The jobs of a declared partition run in the default one, so asking for it shows those nodes.
+/// A node appears once more for each partition that is mapped to it. The jobs of a partition that
+/// is only declared run in the default one, so asking for it shows those nodes.
 void add_declared_partitions(const std::vector<std::string>& wanted, Cluster& cluster) {
     const std::vector<Node> nodes = cluster.nodes;
     const std::string usual = default_partition(nodes);
+    for (const Node& node : nodes) {
+        for (const std::string& name : node.mapped_partitions) {
+            if (std::ranges::count(nodes, name, &Node::partition) == 0) {
+                cluster.nodes.emplace_back(node).partition = name;
+            }
+        }
+    }
     for (const std::string& name : cluster.partitions) {
         if (std::ranges::count(wanted, name) == 0 ||
-            std::ranges::count(nodes, name, &Node::partition) > 0) {
+            std::ranges::count(cluster.nodes, name, &Node::partition) > 0) {
             continue;
         }
         for (const Node& node : nodes) {
@@ -252,6 +265,7 @@ Result<std::string> print_sinfo(const Options& options, Cluster cluster, const L
     });
     std::vector<NodeGroup> groups;
     std::map<std::vector<std::string>, std::size_t> group_by_values;
+    std::set<std::string> counted;
     for (const Node& node : nodes) {
         if ((!names.empty() && std::ranges::count(names, node.name) == 0) ||
             (!partitions.empty() && std::ranges::count(partitions, node.partition) == 0)) {
@@ -259,6 +273,11 @@ Result<std::string> print_sinfo(const Options& options, Cluster cluster, const L
         }
         std::vector<std::string> key = values_of({{node}, marked, &clock}, layout, false);
         key.push_back(options.has("Node") ? node.name : "");
+        // Without a column for the partition, a node in several of them counts once.
+        if (!counted.insert(fmt::format("{} {}", node.name, fmt::join(key, "\n"))).second &&
+            !node.mapped_partitions.empty()) {
+            continue;
+        }
         const auto [place, is_new] = group_by_values.emplace(std::move(key), groups.size());
         if (is_new) {
             groups.push_back({{}, marked, &clock});
@@ -284,13 +303,18 @@ std::string show_node(const Node& node, const LocalClock& clock, bool is_one_lin
     std::vector<std::string> lines{
         "NodeName=" + node.name,
         fmt::format("CPUAlloc={0} CPUEfctv={1} CPUTot={1}", node.used_cpus, node.cpus),
-        "AvailableFeatures=(null)",
+        "AvailableFeatures=" + feature_list(node),
         "Gres=" + gpu_list(node, node.gpus),
         "GresUsed=" + gpu_list(node, node.used_gpus),
         "NodeHostName=" + node.name,
         fmt::format("RealMemory={} AllocMem={}", node.memory_mb, node.used_memory_mb),
         "State=" + upper_case(node_state(undrained).first) + (node.is_draining ? "+DRAIN" : ""),
-        "Partitions=" + node.partition,
+        fmt::format(
+            "Partitions={}{}{}",
+            node.partition,
+            node.mapped_partitions.empty() ? "" : ",",
+            fmt::join(node.mapped_partitions, ",")
+        ),
         "CfgTRES=" + resources_of_node(node.cpus, node.memory_mb, count_cards(node.gpus)),
         "AllocTRES=" +
             (is_used ? resources_of_node(node.used_cpus, node.used_memory_mb, used_gpus) : ""),

@@ -87,6 +87,63 @@ TEST(Slurm, AModelMatchesAllItsVariantsInTheWholeCluster) {
     EXPECT_TRUE(place_cards("gpu:h100:1").value().warning.contains("h100"));
 }
 
+TEST(Slurm, MappedPartitionsAndDeclaredFeaturesSelectNodes) {
+    using Names = std::vector<std::string>;
+    const Cluster cluster{
+        .nodes =
+            {{.name = "a",
+              .partition = "default",
+              .cpus = 4,
+              .mapped_partitions = {"big"},
+              .features = {"a100", "nvlink"}},
+             {.name = "b",
+              .partition = "default",
+              .cpus = 4,
+              .mapped_partitions = {"rtx"},
+              .features = {"rtx"}},
+             {.name = "c",
+              .partition = "spare",
+              .cpus = 4,
+              .mapped_partitions = {"old"},
+              .features = {"v100", "nvlink"}}},
+        .partitions = {"short"}
+    };
+    const auto request = [](const std::string& partition, const std::string& constraint) {
+        Options options;
+        for (const auto& [name, value] :
+             {std::pair("partition", partition), std::pair("constraint", constraint)}) {
+            if (!value.empty()) {
+                options.set(name, value);
+            }
+        }
+        return read_request(options).value();
+    };
+    const auto placed = [&](const Request& one) {
+        return place(one, choose_partition(one, cluster), cluster);
+    };
+    for (const auto& [partition, constraint, unselected] :
+         std::vector<std::tuple<std::string, std::string, Names>>{
+             {"big", "", {"b", "c"}},
+             {"big,rtx", "", {"c"}},
+             {"short", "skylake", {}},
+             {"default,big", "", {}},
+             {"", "a100|h100", {"b", "c"}},
+             {"", "ib&nvlink", {"b"}},
+             {"", "rtx|a100&nvlink", {"b", "c"}},
+             {"", "rtx|(a100&nvlink)", {"c"}},
+             {"", "[rtx*1|v100", {"a"}}
+         }) {
+        EXPECT_EQ(unselected_nodes(request(partition, constraint), cluster), unselected)
+            << partition << constraint;
+    }
+    EXPECT_EQ(placed(request("old", "")).value().partition, "spare");
+    EXPECT_EQ(placed(request("short,rtx", "")).value().partition_name, "rtx");
+    EXPECT_EQ(placed(request("big", "nvlink")).value().warning, "");
+    EXPECT_TRUE(placed(request("", "ib&nvlink")).value().warning.ends_with(": the feature ib"));
+    EXPECT_TRUE(placed(request("", "skylake")).value().warning.ends_with(": --constraint=skylake"));
+    EXPECT_FALSE(placed(request("rtx", "a100")));
+}
+
 TEST(Slurm, AnExclusiveJobFitsEachOfTheLargestNodesThatTakeJobs) {
     const Cluster cluster{
         .nodes =

@@ -2,6 +2,7 @@
 
 #include "api/handling/access.h"
 #include "model/allocation/device_share.h"
+#include "model/node_mounts.h"
 #include "model/node_problems.h"
 #include "model/runs/steps.h"
 #include "model/runs/submission.h"
@@ -123,14 +124,24 @@ void add_ineligible_reason(const model::Node& node, model::SubmitterNode& out) {
 }
 
 /// An administrator's own reason comes first.
-void add_fault_reason(const model::Node& node, model::SubmitterNode& out) {
-    for (const model::NodeProblem& problem : model::problems_from_attributes(node.attributes)) {
+void add_fault_reason(const model::Node& node, const Context& context, model::SubmitterNode& out) {
+    std::vector<model::NodeProblem> problems = model::problems_from_attributes(node.attributes);
+    const auto& team = context.state.cluster_meta().team_settings;
+    if (auto mounts =
+            model::mount_problem(node.id.str(), node.attributes, team ? &*team : nullptr)) {
+        problems.push_back(std::move(*mounts));
+    }
+    const bool has_own_reason = out.ineligible;
+    for (const model::NodeProblem& problem : problems) {
         const bool is_check = problem.name == model::kHealthCheckProblem;
-        if (!problem.is_error || (!is_check && problem.name != model::kCardsProblem)) {
+        const bool concerns_items = is_check || problem.name == model::kCardsProblem ||
+                                    problem.name == model::kMountsProblem;
+        if (!problem.is_error || !concerns_items) {
             continue;
         }
-        if (!out.ineligible) {
-            out.ineligible_reason = problem.message.substr(0, problem.message.find(". "));
+        if (!has_own_reason) {
+            out.ineligible_reason += out.ineligible_reason.empty() ? "" : "; ";
+            out.ineligible_reason += problem.message.substr(0, problem.message.find(". "));
         }
         out.ineligible = out.ineligible || is_check;
     }
@@ -183,6 +194,10 @@ std::vector<model::SubmitterNode> submitter_nodes(const Context& context) {
             const auto found = node.attributes.find(name);
             return found == node.attributes.end() ? "" : found->second;
         };
+        const auto meta = [&](const char* name) {
+            const auto found = node.meta.find(name);
+            return found == node.meta.end() ? "" : found->second;
+        };
         nodes.push_back({
             .id = node.id.str(),
             .name = node.name,
@@ -196,11 +211,13 @@ std::vector<model::SubmitterNode> submitter_nodes(const Context& context) {
             .agent_uid = attribute(model::kAgentUidAttribute),
             .unenforced = attribute(model::kUnenforcedAttribute),
             .shares = attribute(model::kSharesAttribute),
+            .partitions = meta("slurm.partitions"),
+            .features = meta("slurm.features"),
         });
         add_batch_capacity(node, context, nodes.back());
         add_node_use(node, context, limits, nodes.back());
         add_ineligible_reason(node, nodes.back());
-        add_fault_reason(node, nodes.back());
+        add_fault_reason(node, context, nodes.back());
     }
     return nodes;
 }

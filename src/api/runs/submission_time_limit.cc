@@ -8,6 +8,7 @@
 #include "api/status.h"
 #include "model/runs/submission.h"
 #include "model/runs/submitter.h"
+#include "server/evals/queue_report.h"
 #include "state/commands/job.h"
 #include "state/features.h"
 
@@ -17,16 +18,17 @@ namespace {
 constexpr Duration kSubmissionTimeLimitMax = hours(100 * 365 * 24);
 
 /// An owner may always lower a limit, also one that an administrator has set above the team's.
-Result<void> check_owner_may_set(
+bool is_extension_by_owner(Duration wanted, const model::Job& old, const Context& context) {
+    const Duration current = old.task_groups.front().max_run_duration.value_or(Duration{});
+    const bool is_lower = current.ns == 0 || (wanted.ns > 0 && wanted <= current);
+    return !is_lower && !may_manage(context);
+}
+
+Result<void> check_owner_may_extend(
     const model::Job& job, const model::Job& old, const Context& context
 ) {
     const Duration longest = context.state.cluster_meta().team_max_run_time;
     const Duration wanted = job.task_groups.front().max_run_duration.value_or(Duration{});
-    const Duration current = old.task_groups.front().max_run_duration.value_or(Duration{});
-    const bool is_lower = current.ns == 0 || (wanted.ns > 0 && wanted <= current);
-    if (is_lower || may_manage(context)) {
-        return {};
-    }
     const bool is_limited = model::is_member_namespace(job.namespace_) && longest.ns > 0;
     if (is_limited && (wanted.ns == 0 || wanted > longest)) {
         return fail(
@@ -68,7 +70,10 @@ Outcome set_submission_time_limit(
     }
     model::Job job = *old;
     job.task_groups.front().max_run_duration = wanted.ns > 0 ? std::optional(wanted) : std::nullopt;
-    NL_TRY_VOID(check_owner_may_set(job, *old, context));
+    const bool is_extension = is_extension_by_owner(wanted, *old, context);
+    if (is_extension) {
+        NL_TRY_VOID(check_owner_may_extend(job, *old, context));
+    }
     commands::JobRegister command;
     // The queue plans with the limit.
     command.eval = new_eval(job, "job-register", context);
@@ -76,9 +81,33 @@ Outcome set_submission_time_limit(
     command.enforce_index = true;
     command.check_index = old->job_modify_index;
     command.changes_time_limit = true;
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_response("{}", applied.index);
-    });
+    const auto write = [command](const Context& now) {
+        return propose(command, now, [](const Context&, const Applied& applied) -> Outcome {
+            return write_response("{}", applied.index);
+        });
+    };
+    // Without a team, the waiting jobs are the caller's own.
+    if (!is_extension || !model::is_member_namespace(old->namespace_)) {
+        return write(context);
+    }
+    auto query = std::make_shared<server::QueueQuery>();
+    query->extension =
+        server::ProposedExtension{old->namespace_, old->id, wanted, context.now, context.wall};
+    return ask_servers(
+        {ReadQueue{std::move(query)}},
+        [write](const Context& now, const ServerAnswered& reply) -> Outcome {
+            NL_TRY_VOID(reply.result);
+            if (reply.queue != nullptr && reply.queue->extension_delays_holder) {
+                return text_response(
+                    400,
+                    "that time limit would delay a waiting job for which room is kept: choose one "
+                    "that ends before the start that `squeue --start` shows, or ask an "
+                    "administrator"
+                );
+            }
+            return write(now);
+        }
+    );
 }
 
 }  // namespace nl::api

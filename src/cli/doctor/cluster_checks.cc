@@ -1,16 +1,20 @@
 #include "cli/doctor/cluster_checks.h"
 
 #include "agent/config/addresses/addresses.h"
+#include "agent/config/node_state_directory.h"
 #include "agent/managed_tls/cluster_calls.h"
 #include "cli/backup/uncovered_mounts.h"
 #include "cli/cluster/rotate_ca.h"
 #include "cli/doctor/kept_files.h"
 #include "cli/doctor/port_probe.h"
+#include "cli/doctor/static_ports.h"
 #include "cli/output/problem_view.h"
 #include "cli/requests/wait.h"
 #include "drivers/diagnosis/machine_checks.h"
+#include "install/agent_files.h"
 #include "io/files.h"
 #include "io/program_lookup.h"
+#include "model/node_mounts.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -267,7 +271,9 @@ private:
         const std::string local = Doc(self)["stats"]["client"]["node_id"].text();
         local_node_ = local;
         if (!local.empty()) {
-            check_local_node(local);
+            check_local_node(get_or_skip({"node", local}, "this node's status"));
+        } else if (const Value node = read_node_with_its_secret(); !node.is_null()) {
+            check_local_node(node);
         }
         const Value nodes = get_or_skip({"nodes"}, "drivers and the ports of other nodes");
         std::size_t count = 0;
@@ -317,21 +323,51 @@ private:
         }
     }
 
-    void check_local_node(const std::string& id) {
-        const Value node = get_or_skip({"node", id}, "this node's status");
+    /// A machine without a server has no token, but root can act as its node. That secret must not
+    /// go to an address that the user has chosen.
+    Value read_node_with_its_secret() {
+        const auto api = context_.api();
+        const bool is_local =
+            !context_.flags().given("address") && !context_.env().variable("NOMAD_ADDR");
+        if (!api || !is_local || !(*api)->settings().token.empty() || !config_.managed_tls ||
+            !config_.client) {
+            return {};
+        }
+        const std::string state =
+            agent::node_state_directory(*config_.client, config_.data_dir.value_or(""));
+        const std::string secret = install::read_first_line(state + "/secret-id");
+        const std::string id = install::read_first_line(state + "/client-id");
+        if (id.empty() || secret.empty()) {
+            return {};
+        }
+        const auto reply =
+            expect_ok((*api)->exchange("GET", {"node", id}, {}, "", {{"X-Nomad-Token", secret}}));
+        return reply ? wire::parse_json(reply->body).value_or(Value()) : Value();
+    }
+
+    void check_local_node(const Value& node) {
+        const std::string id = Doc(node)["ID"].text();
         const Value allocations = get({"node", id, "allocations"}).value_or(Value());
-        for (model::NodeProblem& problem : problems_of_node(node, allocations)) {
+        const Value team = has_faulty_mounts(node)
+                               ? get_or_skip({"submitter", "settings"}, "the team's mounts")
+                               : Value();
+        for (model::NodeProblem& problem : problems_of_node(node, allocations, team)) {
             // The node's other problems were just checked directly, and may already be fixed.
             const bool needs_agent =
                 problem.name == "old-address" || problem.name == "devices" ||
                 problem.name == "bridge-rules" || problem.name == "load-balancer" ||
                 problem.name == "clear-text" || problem.name.starts_with("docker-disk") ||
-                problem.name.ends_with("-listener") || problem.name == model::kDiskFullProblem;
+                problem.name.ends_with("-listener") || problem.name == model::kDiskFullProblem ||
+                problem.name == model::kCardsProblem ||
+                problem.name == model::kHealthCheckProblem || problem.name == model::kMountsProblem;
             if (needs_agent &&
                 std::ranges::count(report_.problems, problem.name, &model::NodeProblem::name) ==
                     0) {
                 report_.problems.push_back(std::move(problem));
             }
+        }
+        if (auto blocked = check_static_ports(allocations)) {
+            report_.problems.push_back(std::move(*blocked));
         }
         for (const auto& [name, volume] : Doc(node)["HostVolumes"].map()) {
             check_kept_files(name, Doc(volume)["Path"].text(), report_);

@@ -110,7 +110,8 @@ public:
         } else {
             show_details(id);
         }
-        if (const auto problems = problems_of_node(node_, allocations); !problems.empty()) {
+        const Value team = has_faulty_mounts(node_) ? api_.get_for_display({"submitter", "settings"}) : Value();
+        if (const auto problems = problems_of_node(node_, allocations, team); !problems.empty()) {
             context_.ui().section("Problems");
             print_problems(context_.ui(), problems);
         }

@@ -1,18 +1,33 @@
 #include "cli/output/problem_view.h"
 
 #include "base/strings.h"
+#include "model/node_mounts.h"
 
 #include <algorithm>
 #include <set>
 
 namespace nl::cli {
 
-std::vector<model::NodeProblem> problems_of_node(Doc node, Doc allocations) {
+bool has_faulty_mounts(Doc node) {
+    return !node["Attributes"][model::kLostMountsAttribute].is_null() ||
+           !node["Attributes"][model::kDeadMountsAttribute].is_null();
+}
+
+std::vector<model::NodeProblem> problems_of_node(Doc node, Doc allocations, Doc team) {
     StringMap attributes;
     for (const auto& [key, value] : node["Attributes"].map()) {
         attributes.emplace(key, Doc(value).text());
     }
     std::vector<model::NodeProblem> out = model::problems_from_attributes(attributes);
+    model::TeamSettings declared;
+    for (const Doc paths : {team["SharedDirectories"], team["InstalledPaths"]}) {
+        for (const Doc path : paths.list()) {
+            declared.shared_directories.push_back(path.text());
+        }
+    }
+    if (auto mounts = model::mount_problem(node["ID"].text(), attributes, &declared)) {
+        out.push_back(std::move(*mounts));
+    }
     std::set<std::string> addresses;
     for (const Doc network : node["NodeResources"]["NodeNetworks"].list()) {
         for (const Doc address : network["Addresses"].list()) {

@@ -1,5 +1,6 @@
 #include "cli/slurm/cluster_view.h"
 
+#include "base/strings.h"
 #include "cli/requests/decode.h"
 #include "model/answers/queue_responses.h"
 #include "model/answers/submission_responses.h"
@@ -357,6 +358,8 @@ Result<slurm::Cluster> read_slurm_cluster(Api& api) {
             .reason = node.ineligible_reason,
             .reason_user = node.ineligible_by,
             .reason_time = whole_seconds(node.ineligible_time),
+            .mapped_partitions = slurm::split_list(strings::replace_all(node.partitions, " ", ",")),
+            .features = slurm::split_list(strings::replace_all(node.features, " ", ",")),
         });
     }
     return out;

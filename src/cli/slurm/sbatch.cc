@@ -121,7 +121,8 @@ Result<SlurmPlacement> place_slurm_job(
 ) {
     NL_TRY(slurm::Cluster cluster, read_slurm_cluster(api));
     here.nodes = slurm::named_nodes(request, cluster);
-    here.excluded_nodes = request.excluded_nodes;
+    here.excluded_nodes = slurm::unselected_nodes(request, cluster);
+    std::ranges::copy(request.excluded_nodes, std::back_inserter(here.excluded_nodes));
     here.node_pool = slurm::choose_partition(request, cluster);
     // Without any node, place_here() has the better explanation.
     if (!cluster.nodes.empty()) {

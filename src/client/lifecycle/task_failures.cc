@@ -34,8 +34,14 @@ void note_failure(model::TaskState& state, std::string last_error, WallTime now)
     model::TaskTrouble& trouble = state.trouble.ensure();
     const bool ran = !state.started_at.is_zero() && state.started_at >= trouble.at;
     const Duration lasted = ran ? now - state.started_at : Duration{};
-    if (trouble.failures == 0 || lasted >= model::kCalmMax) {
+    // The servers have shown the task as healthy by then (server/verdicts/alloc_evidence.cc).
+    const Duration recovered_after =
+        trouble.failures > 1 ? std::clamp(trouble.lasted * 2, model::kCalmTime, model::kCalmMax)
+                             : model::kCalmTime;
+    if (trouble.failures == 0 || lasted >= recovered_after) {
         trouble.since = now;
+    }
+    if (lasted >= model::kCalmMax) {
         trouble.failures = 0;
     }
     ++trouble.failures;

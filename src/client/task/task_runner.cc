@@ -437,6 +437,10 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
     const bool has_outcome = is_complete || result.interrupted;
     if (found_again_ && c.settings.rebooted && !stopping && !has_outcome) {
         restart_wanted_ = false;
+        // It was running, so its earlier failures have ended.
+        if (state_.trouble) {
+            state_.trouble->failures = 0;
+        }
         lose_instance(c, "the machine was restarted");
         return;
     }

@@ -2,6 +2,7 @@
 
 #include "base/shell_quote.h"
 #include "base/strings.h"
+#include "drivers/diagnosis/docker_rules.h"
 #include "drivers/network/bridge.h"
 #include "drivers/network/firewall.h"
 #include "drivers/processes/cgroup_controllers.h"
@@ -303,14 +304,21 @@ MachineProblems check_docker_disk(
     };
 }
 
+FirewallListing list_firewall() {
+    return {
+        run_firewall_tool({"iptables-save", "-t", "filter"}).value_or(""),
+        run_firewall_tool({"nft", "--terse", "list ruleset"}).value_or("")
+    };
+}
+
 MachineProblems check_machine(const MachineCheckOptions& options) {
     MachineProblems out;
     if (::geteuid() == 0) {
-        const FirewallListing listing{
-            run_firewall_tool({"iptables-save", "-t", "filter"}).value_or(""),
-            run_firewall_tool({"nft", "--terse", "list ruleset"}).value_or("")
-        };
+        const FirewallListing listing = list_firewall();
         out = firewall_problems(listing, options.ports, options.bridge_name);
+        if (auto flushed = options.runs_tasks ? check_docker_rules(listing) : std::nullopt) {
+            out.push_back(std::move(*flushed));
+        }
     }
     if (options.runs_tasks) {
         if (const auto supported = supervisor::check_kernel(); !supported) {

@@ -40,6 +40,9 @@ std::vector<model::NodeProblem> check_docker_disk(
 /// Checks the disks of host volumes that are not among the agent's.
 std::vector<model::NodeProblem> check_volume_disks(const MachineCheckOptions& options);
 
+/// The listing is empty without root. This blocks on the firewall tools.
+FirewallListing list_firewall();
+
 /// Runs all other checks. This blocks on the firewall tools, which require root.
 std::vector<model::NodeProblem> check_machine(const MachineCheckOptions& options);
 

@@ -30,6 +30,8 @@ constexpr Advice kAdvice[] = {
     {"manifest unknown", "the registry does not have this tag"},
     {"no such host", "this node cannot resolve the registry's host name"},
     {"toomanyrequests", "the registry limits pulls: log in, or use a mirror"},
+    {"No chain/target/match by that name",
+     "Docker's firewall rules are gone, as after a restart of the firewall: restart Docker"},
     {"port is already allocated",
      "another container on this node is using the port; use a dynamic port, or free this one"},
     {"address already in use",

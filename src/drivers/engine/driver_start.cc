@@ -8,6 +8,7 @@
 #include "drivers/engine/named_volumes.h"
 #include "drivers/engine/options/container_network.h"
 #include "drivers/engine/stop_record.h"
+#include "drivers/fingerprint/slow.h"
 #include "drivers/oci/oci_files.h"
 #include "drivers/processes/cgroup_controllers.h"
 #include "io/clock.h"
@@ -139,6 +140,31 @@ Result<std::string> EngineDriver::acquire_image(
     return image;
 }
 
+/// NVIDIA's hook grants the cards behind systemd's back, so `systemctl daemon-reload` would revoke
+/// them. It keeps the devices that the engine knows.
+static Result<void> add_card_devices(
+    const EnginePolicy& policy, const client::TaskSpec& task, ContainerPlan& plan
+) {
+    const auto cards = task.env.find("NVIDIA_VISIBLE_DEVICES");
+    if (cards == task.env.end() || policy.engine != Engine::Docker) {
+        return {};
+    }
+    NL_TRY(const std::vector<std::string> paths, nvidia_device_nodes(cards->second));
+    Value::List& devices =
+        *plan.create.as_map()->at("HostConfig").as_map()->at("Devices").as_list();
+    for (const std::string& path : paths) {
+        const bool is_listed = std::ranges::any_of(devices, [&](const Value& device) {
+            return text_at(device, {"PathInContainer"}) == path;
+        });
+        if (!is_listed && io::exists(path)) {
+            devices.emplace_back(Value::Map{
+                {"PathOnHost", path}, {"PathInContainer", path}, {"CgroupPermissions", "rwm"}
+            });
+        }
+    }
+    return {};
+}
+
 Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::TaskSpec& spec) {
     open_to_image_user(spec);
     EnginePolicy policy = policy_;
@@ -160,6 +186,7 @@ Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::Tas
         policy.shared_cores = left;
     }
     NL_TRY(ContainerPlan plan, plan_container(policy, spec, folder(spec.id)));
+    NL_TRY_VOID(add_card_devices(policy, spec, plan));
     const auto notify = [this, id = spec.id](const std::string& message) {
         tell({{}, id, client::DriverMessage{message}});
     };

@@ -68,7 +68,7 @@ CardGroups with_missing_cards(CardGroups known, const CardScan& scan) {
 }  // namespace
 
 CardReport review_cards(
-    CardInventory& inventory, const CardScan& scan, const std::string& accepted
+    CardInventory& inventory, const CardScan& scan, const std::string& accepted, const Uuid& node
 ) {
     const CardGroups known = without_ignored_cards(inventory.devices, scan);
     const std::string revision = std::to_string(inventory.revision);
@@ -97,14 +97,14 @@ CardReport review_cards(
             "The GPU {}. A card gets work again as soon as NVIDIA's driver reports it as "
             "working.{}",
             fmt::join(faults, "; the GPU "),
-            has_fewer
-                ? fmt::format(
-                      " If it was removed on purpose, run `sudo nomad-lite node meta apply {}={}` "
-                      "on that machine.",
-                      kAcceptedCardLossKey,
-                      revision
-                  )
-                : ""
+            has_fewer ? fmt::format(
+                            " If it was removed on purpose, run `sudo nomad-lite node meta apply "
+                            "-node-id {:.8} {}={}` on a server.",
+                            node.str(),
+                            kAcceptedCardLossKey,
+                            revision
+                        )
+                      : ""
         ),
         .fix = "nvidia-smi",
         .is_error = true

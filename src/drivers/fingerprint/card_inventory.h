@@ -40,7 +40,7 @@ struct CardReport {
 /// Compares a scan with the inventory. The scan becomes the inventory, with a new revision, if it
 /// has other cards but not fewer, or if `accepted` names the revision.
 CardReport review_cards(
-    CardInventory& inventory, const CardScan& scan, const std::string& accepted
+    CardInventory& inventory, const CardScan& scan, const std::string& accepted, const Uuid& node
 );
 
 }  // namespace nl::drivers

@@ -21,7 +21,7 @@ CardScan scan_of(const std::vector<std::string>& ids) {
 std::string reviewed(
     CardInventory& inventory, const CardScan& scan, const std::string& accepted = ""
 ) {
-    const CardReport report = review_cards(inventory, scan, accepted);
+    const CardReport report = review_cards(inventory, scan, accepted, Uuid{});
     std::string out;
     for (const model::NodeDeviceResource& group : report.devices) {
         for (const model::NodeDevice& card : group.instances) {

@@ -5,6 +5,9 @@
 #include "io/files.h"
 #include "io/program_lookup.h"
 
+#include <fmt/ranges.h>
+#include <sys/utsname.h>
+
 #include <mutex>
 
 namespace nl::drivers {
@@ -47,6 +50,32 @@ Result<void> install_with_iptables(const BridgeRules& rules) {
     return {};
 }
 
+/// Returns advice if the kernel neither has nor can load a module that the rules need, or "".
+std::string missing_iptables_modules() {
+    utsname kernel{};
+    ::uname(&kernel);
+    const std::string directory = fmt::format("/lib/modules/{}/", kernel.release);
+    const std::string builtin = io::read_file(directory + "modules.builtin").value_or("");
+    const bool has_modules = io::exists("/proc/modules");
+    std::vector<std::string> missing;
+    for (const char* name : {"xt_conntrack", "xt_addrtype", "xt_MASQUERADE", "xt_nat"}) {
+        // RHEL lists them in modules.dep only while their package is installed.
+        const std::string file = fmt::format("/{}.ko", name);
+        if (has_modules && !io::exists(fmt::format("/sys/module/{}", name)) &&
+            !builtin.contains(file) &&
+            !io::read_file(directory + "modules.dep").value_or("").contains(file)) {
+            missing.emplace_back(name);
+        }
+    }
+    return missing.empty()
+               ? ""
+               : fmt::format(
+                     "; the running kernel lacks the modules {}: reboot if it was upgraded, or "
+                     "install them, which on RHEL is the package kernel-modules-extra",
+                     fmt::join(missing, ", ")
+                 );
+}
+
 }  // namespace
 
 bool has_firewall_tool() {
@@ -73,6 +102,9 @@ Result<void> install_bridge_rules(const BridgeRules& rules) {
     Result<void> result = install_with_iptables(rules);
     for (int attempt = 1; !result && attempt < kIptablesAttempts; ++attempt) {
         result = install_with_iptables(rules);
+    }
+    if (!result) {
+        result.error().message += missing_iptables_modules();
     }
     return result;
 }

@@ -11,13 +11,16 @@
 #include "drivers/processes/item_processes.h"
 #include "drivers/programs/launcher.h"
 #include "drivers/submitter/item_weights.h"
+#include "drivers/submitter/mount_watch.h"
 #include "drivers/submitter/parent_limits.h"
+#include "drivers/submitter/slurm_commands.h"
 #include "drivers/submitter/task_limits.h"
 #include "drivers/submitter/team.h"
 #include "drivers/submitter/user_task_config.h"
 #include "drivers/workers.h"
 #include "io/directory_identity.h"
 #include "io/files.h"
+#include "io/log.h"
 #include "io/unique_fd.h"
 #include "model/runs/signal_target.h"
 #include "model/runs/submitter.h"
@@ -70,7 +73,12 @@ public:
           dedicated_limits_(tasks().cgroups(), setup.plugin("devices")),
           item_limits_(item_cgroups(tasks().cgroups()), setup.plugin("devices")),
           weights_(item_cgroups(tasks().cgroups())),
+          mounts_(group_.empty() ? nullptr : setup.options().mounts),
+          slurm_commands_(setup.options().slurm_directory),
           workers_("accounts", kAccountLookupThreads) {
+        if (mounts_) {
+            mounts_->start(state_dir_ + "/mounts", alloc_dir_);
+        }
         tasks().add_exit_note([this](const client::TaskId& id, client::ExitResult& result) {
             result.oom_killed =
                 result.oom_killed || (result.signal == SIGKILL && io::exists(oom_mark(id)));
@@ -215,6 +223,16 @@ private:
             refuse(allowed.error(), !is_revoked);
             return;
         }
+        // This can block, which only the start of a member's task may.
+        if (mounts_ && model::is_member_namespace(task.namespace_)) {
+            const std::string fault = mounts_->fault_of(
+                env_value(*spec, launcher::kDirectory), env_value(*spec, launcher::kProof)
+            );
+            if (!fault.empty()) {
+                refuse(fail(ErrorCode::Unavailable, "the file system {}", fault).error(), true);
+                return;
+            }
+        }
         tasks().start(
             std::string(name()),
             task,
@@ -266,6 +284,12 @@ private:
         NL_TRY_VOID(
             add_submitter_variables(config.environment, limits.variables(task, hidden_gpus), spec)
         );
+        // The job may never call one of them, so a full disk does not keep it from starting.
+        if (const auto linked = slurm_commands_.add_to_path(spec); !linked) {
+            io::log_warn(
+                "client", "a job may not find Slurm's commands: {}", linked.error().message
+            );
+        }
         config.args.insert(config.args.begin(), config.shell.begin(), config.shell.end());
         NL_TRY_VOID(set_command("launch", config.args, spec));
         return spec;
@@ -322,6 +346,9 @@ private:
     const SubmitterLimits dedicated_limits_;
     const SubmitterLimits item_limits_;
     ItemWeights weights_;
+    /// Null without a team.
+    const std::shared_ptr<MountWatch> mounts_;
+    SlurmCommands slurm_commands_;
     std::mutex mutex_;
     std::string shim_;
     Workers workers_;

@@ -55,6 +55,9 @@ struct SubmitterNode {
     std::string ineligible_reason{};
     std::string ineligible_by{};
     std::int64_t ineligible_time{};
+    /// The names that the node's meta declares for Slurm's commands, separated by commas.
+    std::string partitions{};
+    std::string features{};
 
     bool runs_members() const { return trusted && !group.empty(); }
     /// Returns true if the node takes items, and has this much free now.
@@ -98,7 +101,9 @@ struct SubmitterNode {
         (34, exclusive_gpus),
         (35, ineligible_reason),
         (36, ineligible_by),
-        (37, ineligible_time)
+        (37, ineligible_time),
+        (38, partitions),
+        (39, features)
     )
 };
 

@@ -1,5 +1,6 @@
 #include "sched/place/submitter_items.h"
 
+#include "model/node_mounts.h"
 #include "model/node_problems.h"
 #include "model/runs/item_weight.h"
 #include "model/runs/node_faults.h"
@@ -97,7 +98,9 @@ bool has_only_faulty_nodes(const state::Snapshot& snapshot, const model::Job& jo
             continue;
         }
         const model::NodeFault* fault = fault_on_node(snapshot, job, node.id);
-        if (fault == nullptr || !model::has_outlasted_patience(*fault, now)) {
+        // Work waits for a file server for as long as a process on a hard mount would.
+        if (fault == nullptr || !model::has_outlasted_patience(*fault, now) ||
+            model::waits_for_file_server(node.attributes)) {
             return false;
         }
         has_eligible_node = true;

@@ -274,6 +274,7 @@ private:
     bool may_backfill(const Holder& holder, std::optional<Duration> duration, WallTime wall) const;
     /// Returns the longest run without a time limit that has ended while the job has waited.
     Duration longest_run_while_waiting(const Waiter& waiter) const;
+    bool is_delayed_by(const Holder& holder, const ProposedExtension& extension);
     void note_progress(const Uuid& alloc, Instant now);
     void drop_holder(const JobKey& job);
 

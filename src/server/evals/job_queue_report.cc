@@ -295,6 +295,12 @@ void JobQueue::list_gates(const QueueQuery& query, QueueReport& report) const {
 
 QueueReport JobQueue::report(const QueueQuery& query) {
     QueueReport out;
+    if (const auto& extension = query.extension) {
+        out.extension_delays_holder = std::ranges::any_of(holders_, [&](const Holder& holder) {
+            return is_delayed_by(holder, *extension);
+        });
+        return out;
+    }
     if (const auto& proposed = query.proposed) {
         std::optional<JobKey> held_by;
         out.turn = turn_for(*proposed->job, proposed->eval, held_by, proposed->now, proposed->wall);

@@ -203,6 +203,42 @@ bool JobQueue::refresh(Holder& holder, Instant now, WallTime wall) {
     return true;
 }
 
+bool JobQueue::is_delayed_by(const Holder& holder, const ProposedExtension& extension) {
+    const Waiter& waiter = waiter_of(holder);
+    const model::Evaluation* eval = snapshot_.eval(waiter.rank.eval);
+    const bool keeps_room =
+        holder.forecast && holder.progress_at && extension.now >= holder.suspended_until;
+    if (!keeps_room || eval == nullptr ||
+        holder.job == JobKey{extension.namespace_, extension.job_id}) {
+        return false;
+    }
+    const auto unreachable = reach_.list();
+    std::vector<sched::EndingAlloc> ending =
+        usage_.ending_for(*waiter.line->job, longest_run_while_waiting(waiter), extension.wall);
+    const auto start = [&] {
+        const auto forecast = sched::forecast_placement(
+            {.eval = *eval,
+             .snapshot = snapshot_,
+             .now = extension.wall,
+             .rng = Rng(waiter.rank.submitted.value),
+             .unreachable = *unreachable},
+            ending
+        );
+        return forecast ? forecast->start : WallTime{INT64_MAX};
+    };
+    const WallTime before = start();
+    const Duration limit = extension.limit.ns > 0 ? extension.limit : kDoublingMax;
+    for (const state::AllocView alloc :
+         snapshot_.allocs_of_job(extension.namespace_, extension.job_id)) {
+        const auto own = std::ranges::find(ending, alloc.id(), &sched::EndingAlloc::id);
+        if (own != ending.end() && !alloc.server_terminal()) {
+            own->expected_end = std::max(own->expected_end, WallTime{alloc.create_time()} + limit);
+        }
+    }
+    std::ranges::stable_sort(ending, {}, &sched::EndingAlloc::expected_end);
+    return start() > before;
+}
+
 bool JobQueue::is_in_force(Holder& holder, Instant now, WallTime wall) {
     if (!holder.progress_at || (holder.forecast && is_certain(*holder.forecast, wall))) {
         holder.progress_at = now;

@@ -357,6 +357,26 @@ TEST_F(Queueing, ShortJobsBackfillAReservationAndLongOnesWait) {
     EXPECT_EQ(started, (Names{"first", "short", "large", "long"}));
 }
 
+TEST_F(Queueing, AnExtensionDelaysAReservationOnlyIfItOutlastsIt) {
+    cluster.add_node(node(5));
+    run_limited(job("first", 2), minutes(10));
+    run_limited(job("large", 4), minutes(1));
+    run_limited(job("long", 2), minutes(20));
+    run_limited(job("short", 2), minutes(5));
+    run_limited(job("beside"), minutes(5));
+    ASSERT_EQ(started, (Names{"first", "short", "beside"}));
+    const auto delays = [&](const char* id, Duration limit) {
+        QueueQuery query;
+        query.extension = ProposedExtension{"default", id, limit, cluster.now, cluster.wall};
+        return cluster.queue(query)->extension_delays_holder;
+    };
+    EXPECT_FALSE(delays("short", minutes(9)));
+    EXPECT_TRUE(delays("short", minutes(11)));
+    EXPECT_TRUE(delays("first", Duration{}));
+    EXPECT_FALSE(delays("beside", Duration{}));
+    EXPECT_FALSE(delays("long", hours(24)));
+}
+
 TEST_F(Queueing, ALongJobRunsInWhatTheReservationLeaves) {
     cluster.add_node(node(5));
     run_limited(job("first", 3), minutes(10));

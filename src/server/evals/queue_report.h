@@ -31,6 +31,16 @@ struct ProposedJob {
     WallTime wall;
 };
 
+/// A longer time limit for a job that may be running.
+struct ProposedExtension {
+    std::string namespace_;
+    std::string job_id;
+    /// Zero for no limit.
+    Duration limit;
+    Instant now;
+    WallTime wall;
+};
+
 struct QueueQuery {
     /// The namespaces to report. Positions also count the jobs of the others.
     std::set<std::string> namespaces;
@@ -42,6 +52,8 @@ struct QueueQuery {
     std::set<std::string> readable{};
     /// If set, the report only tells what a pass for this job would have to respect.
     std::optional<ProposedJob> proposed{};
+    /// If set, the report only has QueueReport::extension_delays_holder.
+    std::optional<ProposedExtension> extension{};
 };
 
 using model::QueuedJob;
@@ -55,6 +67,8 @@ struct QueueReport {
     std::vector<QueueTenant> tenants;
     /// For a proposed job: what its pass must respect, or null. `jobs` then has that job alone.
     std::shared_ptr<const sched::Turn> turn{};
+    /// True if the extension would postpone the start of a job for which room is kept.
+    bool extension_delays_holder{};
 };
 
 inline constexpr std::string_view kWaitsForResume = "its parent to be resumed";

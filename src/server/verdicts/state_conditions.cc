@@ -1,5 +1,6 @@
 #include "server/verdicts/state_conditions.h"
 
+#include "model/node_mounts.h"
 #include "model/node_problems.h"
 #include "server/evals/queue_answers.h"
 #include "server/verdicts/machine_condition.h"
@@ -145,6 +146,11 @@ void add_machine_problems(
     auto problems = model::problems_from_attributes(node.attributes);
     if (auto moved = old_address_problem(snapshot, node)) {
         problems.push_back(std::move(*moved));
+    }
+    const auto& team = snapshot.cluster_meta().team_settings;
+    if (auto mounts =
+            model::mount_problem(node.id.str(), node.attributes, team ? &*team : nullptr)) {
+        problems.push_back(std::move(*mounts));
     }
     for (const model::NodeProblem& problem : problems) {
         // Other warnings may describe an intended setup, and a full disk is the node's own status.

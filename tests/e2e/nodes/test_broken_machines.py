@@ -1,5 +1,6 @@
 """A node's lost GPUs, and the administrator's health check."""
 import os
+import re
 import shutil
 import subprocess
 
@@ -87,12 +88,36 @@ def test_a_failing_check_holds_only_new_batch_work(tmp_path):
         assert not problems(agent)
 
 
-def test_the_peak_memory_is_that_of_all_processes(tmp_path):
-    # Each worker holds its memory until all have theirs.
-    script = "import os, multiprocessing\nall_there = multiprocessing.Barrier(8)\nfor _ in range(3): os.fork()\ndata = b'x' * (50 << 20)\nall_there.wait()\n"
-    script += "try:\n    while True: os.wait()\nexcept ChildProcessError: pass\n"
+def test_every_view_has_the_peak_memory_of_all_processes(tmp_path):
+    # Each worker holds its memory until all have theirs. One of them has its part in /dev/shm.
+    script = f"""import os, multiprocessing
+all_there = multiprocessing.Barrier(8)
+is_first = all([os.fork() for _ in range(3)])
+data = b'x' * ((1 if is_first else 50) << 20)
+with open('/dev/shm/{os.getpid()}-peak', 'ab') as shared:
+    shared.writelines([data] * 49 if is_first else [])
+all_there.wait()
+try:
+    while True: os.wait()
+except ChildProcessError: pass
+if is_first: os.unlink(shared.name)
+"""
+    command = ("--", "/usr/bin/python3", "-c", script)
     with own_cgroups() as name, Cluster() as cluster:
         agent = cluster.ready(client=f'cgroup_parent = "{name}.slice"\n')
-        submitted = submit(agent, "-here", "-memory", "1G", "--", "/usr/bin/python3", "-c", script, cwd=tmp_path).stdout.strip()
+        until("the cluster to accept submissions", lambda: agent.api().get("/v1/submitter")["Nodes"][0]["HasItemOptions"])
+        submitted = submit(agent, "-here", "-memory", "1G", *command, cwd=tmp_path).stdout.strip()
         agent.cli("job", "wait", submitted)
-        assert 400 <= agent.api().get(f"/v1/job/{submitted}/items")["Items"][0]["PeakMemoryBytes"] >> 20 <= 440
+        (task,) = until("the usage", lambda: [one for one in agent.api().get("/v1/usage/tasks")["Tasks"] or [] if one["Completions"]])
+        number = str(agent.api().get("/v1/submissions")[0]["Number"])
+        peaks_mb = {
+            "job items": agent.api().get(f"/v1/job/{submitted}/items")["Items"][0]["PeakMemoryBytes"] >> 20,
+            "job usage": task["PeakMemoryBytes"] >> 20,
+            "chart": max(agent.api().get(f"/v1/usage/job/{submitted}")["Total"]["MemoryBytes"]) >> 20,
+            "job runs": re.search(r"([\d.]+) MiB", agent.cli("job", "runs", "-since", "1h").stdout)[1],
+            "sacct": int(agent.cli("slurm", "sacct", "-nP", "-j", number, "-o", "MaxRSS").stdout.split()[-1].rstrip("K")) >> 10,
+            "seff": re.search(r"Memory Utilized: ([\d.]+) MB", agent.cli("slurm", "seff", number).stdout)[1],
+        }
+        assert all(400 <= float(mb) <= 440 for mb in peaks_mb.values()), peaks_mb
+        assert task["SuggestedMemoryMB"] < 1024
+        assert submit(agent, "-here", "-wait", "-memory", f"{task['SuggestedMemoryMB']}M", *command, cwd=tmp_path).returncode == 0

@@ -3,6 +3,7 @@
 #include "agent/config/client_options.h"
 #include "drivers/fingerprint/declared_devices.h"
 #include "drivers/logs/last_error.h"
+#include "drivers/submitter/mount_watch.h"
 
 #include <utility>
 
@@ -34,7 +35,9 @@ Result<void> NodeDrivers::open(drivers::NetworkManager::OnDone on_network) {
              .resolver = [this](
                              const std::string& net_ns, const std::string& alloc
                          ) { return names_->resolver_for(net_ns, alloc); }},
-        .on_network = std::move(on_network)
+        .on_network = std::move(on_network),
+        .mounts = std::make_shared<drivers::MountWatch>(),
+        .slurm_directory = setup_->options.data_dir + "/slurm"
     };
     const model::Node facts = drivers::fingerprint_host(host_options(*setup_));
     // Ports on an IPv6 address can only be mapped to allocations that have one too.

@@ -5,10 +5,12 @@
 #include "agent/node/parts/problem_monitor.h"
 #include "drivers/fingerprint/declared_devices.h"
 #include "drivers/fingerprint/slow.h"
+#include "drivers/submitter/mount_watch.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
 #include "model/agent_service.h"
+#include "model/node_mounts.h"
 #include "model/node_shutdown.h"
 
 #include <algorithm>
@@ -49,6 +51,7 @@ Result<void> NodeFingerprinter::open(const Publisher* publisher, const NodeDns& 
     }
     monitor.repair_network = [this] { return drivers_->registry().network().repair(); };
     monitor.other_problems = [this, &dns] {
+        review_mounts();
         std::vector<model::NodeProblem> out = dns.problems();
         if (publisher_ != nullptr) {
             std::ranges::move(publisher_->problems(), std::back_inserter(out));
@@ -147,7 +150,7 @@ bool NodeFingerprinter::apply_card_scan(const drivers::CardScan& scan) {
     const auto accepted = meta.find(drivers::kAcceptedCardLossKey);
     const std::uint64_t revision = card_inventory_.revision;
     drivers::CardReport report =
-        drivers::review_cards(card_inventory_, scan, accepted == meta.end() ? "" : accepted->second);
+        drivers::review_cards(card_inventory_, scan, accepted == meta.end() ? "" : accepted->second, setup_->identity.id);
     if (card_inventory_.revision != revision) {
         const std::string file = setup_->state_dir + kCardInventoryFile;
         if (const auto saved = io::write_file_atomic(file, encode(card_inventory_)); !saved) {
@@ -161,6 +164,20 @@ bool NodeFingerprinter::apply_card_scan(const drivers::CardScan& scan) {
     const bool has_changed = report.problem != cards_.problem || report.devices != cards_.devices;
     cards_ = std::move(report);
     return has_changed;
+}
+
+void NodeFingerprinter::review_mounts() {
+    drivers::MountWatch* mounts = drivers_->registry().mounts();
+    mounts->refresh();
+    loop_->post([this, mounts] {
+        const StringMap& meta = loop_->node().node().meta;
+        if (const auto accepted = meta.find(model::kAcceptedMountLossKey); accepted != meta.end()) {
+            mounts->accept_loss(accepted->second);
+        }
+        if (const StringMap found = mounts->attributes(); std::exchange(mount_attributes_, found) != found) {
+            publish_fingerprint();
+        }
+    });
 }
 
 void NodeFingerprinter::set_vault_attributes(StringMap attributes) {
@@ -198,6 +215,7 @@ void NodeFingerprinter::publish_fingerprint() {
         out.attributes.merge(publisher_->attributes());
     }
     out.attributes.insert(problem_attributes_.begin(), problem_attributes_.end());
+    out.attributes.insert(mount_attributes_.begin(), mount_attributes_.end());
     for (const auto& problem : {cards_.problem, health_problem_}) {
         if (problem) {
             out.attributes.merge(model::problems_to_attributes({*problem}));

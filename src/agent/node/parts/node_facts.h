@@ -52,6 +52,8 @@ private:
     void run_slow_fingerprints();
     /// Returns true if the fingerprint has changed. Call on the loop.
     bool apply_card_scan(const drivers::CardScan& scan);
+    /// Call off the loop.
+    void review_mounts();
 
     const NodeSetup* setup_;
     NodeLoop* loop_;
@@ -75,6 +77,7 @@ private:
     StringMap vault_attributes_;
     StringMap network_attributes_;
     StringMap problem_attributes_;
+    StringMap mount_attributes_;
     bool is_shutting_down_{false};
 };
 

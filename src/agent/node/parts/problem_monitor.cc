@@ -3,9 +3,11 @@
 #include "agent/node/parts/node_setup.h"
 #include "base/size_text.h"
 #include "base/strings.h"
+#include "drivers/diagnosis/docker_rules.h"
 #include "drivers/fingerprint/declared_devices.h"
 #include "io/clock.h"
 #include "io/log.h"
+#include "io/mount_table.h"
 
 #include <linux/magic.h>
 #include <sys/vfs.h>
@@ -21,6 +23,12 @@ constexpr Duration kSlowCheckInterval = minutes(1);
 
 /// A file server that does not respond would block all checks.
 bool is_network_directory(const std::string& directory) {
+    // Only a path with a link needs statfs, which would wait for a dead server.
+    const std::vector<io::MountEntry> mounts = io::read_mount_table();
+    if (const auto* mount = io::mount_of_path(mounts, directory);
+        mount != nullptr && mount->has_server()) {
+        return true;
+    }
     constexpr auto kTypes = std::to_array<std::uint32_t>(
         {NFS_SUPER_MAGIC,
          CIFS_SUPER_MAGIC,
@@ -135,7 +143,12 @@ void ProblemMonitor::check() {
     }
     if (io::now() >= slow_checks_due_) {
         slow_results_ = drivers::check_machine(options_.checks);
-        slow_checks_due_ = io::now() + kSlowCheckInterval;
+        // Its repair should show soon.
+        const bool lacks_rules =
+            std::ranges::count(
+                slow_results_, drivers::kDockerRulesProblem, &model::NodeProblem::name
+            ) > 0;
+        slow_checks_due_ = io::now() + (lacks_rules ? kFastCheckInterval : kSlowCheckInterval);
     }
     problems.insert(problems.end(), slow_results_.begin(), slow_results_.end());
     if (problems != reported_) {
