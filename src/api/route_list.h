@@ -21,6 +21,7 @@
     ROWS(job_restart_routes)      \
     ROWS(job_step_routes)         \
     ROWS(queue_routes)            \
+    ROWS(job_switch_routes)       \
     ROWS(output_routes)           \
     ROWS(job_write_routes)        \
     ROWS(job_status_routes)       \

@@ -34,7 +34,8 @@ constexpr auto kHelpSections = std::to_array<HelpSection>({
     {"", "Common commands", "install top doctor run stop status alloc job node agent"},
     {"",
      "Applications and their data",
-     "var volume service deployment queue slurm explain eval scaling fmt ui"},
+     "cp port-forward maintenance var volume service deployment queue slurm explain eval scaling "
+     "fmt ui"},
     {"",
      "The cluster",
      "cluster server network operator system plugin monitor agent-info config uninstall"},
@@ -108,6 +109,7 @@ constexpr auto kGroups = std::to_array<std::pair<std::string_view, std::string_v
     {"completion", "Print shell completion scripts"},
     {"deployment", "Inspect and manage deployments"},
     {"eval", "Inspect evaluations"},
+    {"maintenance", "Close a site for maintenance, and open it again"},
     {"job", "Submit, inspect, update and stop jobs"},
     {"job import", "Convert files from other systems to job files"},
     {"job periodic", "Work with periodic jobs"},

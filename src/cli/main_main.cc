@@ -5,6 +5,7 @@
 #include "agent/dns/names_process.h"
 #include "cli/program.h"
 #include "drivers/builtin/static_server.h"
+#include "drivers/files/copy_program.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -42,6 +43,9 @@ int main(int argc, char** argv) {
     }
     if (argc == 3 && std::string(argv[1]) == nl::drivers::kStaticProcess) {
         return nl::drivers::run_static_process(argv[2]);
+    }
+    if (argc > 2 && std::string(argv[1]) == nl::drivers::kCopyProcess) {
+        return nl::drivers::run_copy_process({argv + 2, argv + argc});
     }
     nl::cli::Environment environment = nl::cli::system_environment();
     environment.revision = nl::agent::revision();

@@ -155,8 +155,11 @@ Registry make_registry() {
 
     // everyday/: last, because they take the flags of the commands for which they stand
     NL_COMMANDS(add_change_commands);
+    NL_COMMANDS(add_copy_files_command);
     NL_COMMANDS(add_down_command);
     NL_COMMANDS(add_instance_commands);
+    NL_COMMANDS(add_job_switch_commands);
+    NL_COMMANDS(add_port_forward_command);
     NL_COMMANDS(add_ps_command);
     return registry;
 }

@@ -1,5 +1,6 @@
 #include "base/letters.h"
 #include "cli/environment.h"
+#include "cli/requests/http_options.h"
 #include "io/files.h"
 #include "io/http/client.h"
 #include "io/program_lookup.h"
@@ -157,15 +158,7 @@ private:
 };
 
 Result<std::unique_ptr<Http>> connect_http(const HttpOptions& options) {
-    io::http::ClientOptions out;
-    out.address = options.address;
-    out.tls.ca_file = options.ca_cert;
-    out.tls.ca_path = options.ca_path;
-    out.tls.cert_file = options.client_cert;
-    out.tls.key_file = options.client_key;
-    out.tls.server_name = options.tls_server_name;
-    out.tls.skip_verify = options.tls_skip_verify;
-    NL_TRY(auto client, io::http::HttpClient::open(std::move(out)));
+    NL_TRY(auto client, io::http::HttpClient::open(client_options(options)));
     return std::make_unique<SystemHttp>(std::move(client));
 }
 

@@ -387,6 +387,13 @@ struct TaskCounters {
 /// May block for a moment, and is valid as long as its driver. Errors: NotFound (the task has ended).
 using CounterReader = std::function<Result<TaskCounters>()>;
 
+/// The process on the node from which a running task's other processes descend.
+struct TaskProcess {
+    int pid{};
+    /// It has its own root directory.
+    bool is_container{};
+};
+
 class Driver {
 public:
     Driver() = default;
@@ -421,6 +428,11 @@ public:
     /// The id on the node of a running container's first process; as `usage`. 0 where the driver
     /// cannot tell.
     virtual Result<std::int64_t> container_process(const TaskId& /*id*/) { return 0; }
+    /// It is called like `usage`. The pid is 0 where the driver cannot tell. Errors: NotFound.
+    virtual Result<TaskProcess> task_process(const TaskId& id) {
+        NL_TRY(const std::int64_t pid, container_process(id));
+        return TaskProcess{static_cast<int>(pid), true};
+    }
     /// Kills what is left of an instance, even of one that an earlier agent started, and forgets it
     /// with its exit code. Ends as CallDone, with an error if the instance may still run.
     virtual void destroy(const TaskId& id, Ticket ticket) = 0;

@@ -336,6 +336,10 @@ Result<void> Reads::run(Call& call) {
         send(call, std::move(ports));
         return {};
     }
+    if ((r.method == protocol::kPortForward || r.method == protocol::kCopyFiles) &&
+        options_.open_stream) {
+        return run_program(call);
+    }
     if (r.method == protocol::kUsageCall && options_.recorded_usage) {
         NL_TRY(const Bytes reply, options_.recorded_usage(r.path));
         // An item must fit into the call's credit.
@@ -686,8 +690,13 @@ Result<void> Reads::run_program(Call& call) {
     };
     NL_TRY(
         const auto program,
-        options_.exec(r.alloc_id, r.task, {.command = r.command, .tty = r.tty}, std::move(handlers))
+        r.method == protocol::CallMethod::Exec
+            ? options_.exec(r.alloc_id, r.task, {.command = r.command, .tty = r.tty}, std::move(handlers))
+            : options_.open_stream(r, std::move(handlers))
     );
+    if (!program) {
+        call.program_end = 0;
+    }
     // Beside the output's credit: a program whose output nobody takes may still wait for input.
     const auto grant = [&](std::int64_t bytes) {
         if (bytes > 0) {

@@ -67,6 +67,11 @@ public:
         std::function<Result<Bytes>(const Uuid& alloc, const std::string& task)> listening{};
         /// Answers protocol::kUsageCall. Any thread, and blocks.
         std::function<Result<Bytes>(BytesView query)> recorded_usage{};
+        /// As `exec`, for protocol::kPortForward and kCopyFiles. Null: there is nothing to relay.
+        std::function<Result<std::unique_ptr<client::ExecProcess>>(
+            const protocol::CallRequest& request, client::ExecHandlers handlers
+        )>
+            open_stream{};
     };
 
     explicit Reads(Options options);

@@ -11,6 +11,7 @@
 #include "state/commands/run.h"
 #include "state/features.h"
 #include "state/queries/instances.h"
+#include "state/queries/job_switches.h"
 #include "state/queries/region_jobs.h"
 #include "state/queries/run_values.h"
 #include "state/queries/sticky_disks.h"
@@ -388,7 +389,7 @@ private:
                 (!force_ && !keep.never && !is_old(job.submit_time, wall_, threshold))) {
                 continue;
             }
-            bool clean = !has_named_version(snapshot_, job);
+            bool clean = !has_named_version(snapshot_, job) && !state::is_in_maintenance(snapshot_, job);
             for (const model::Evaluation& eval : snapshot_.evals_of_job(job.namespace_, job.id)) {
                 clean &= going_evals_.contains(eval.id);
             }

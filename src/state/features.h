@@ -33,7 +33,8 @@
 //        after failures; items that run as their submitter reserve no disk;
 //        a team declares shared directories, and the time limit of a running job can change
 //    14  a job version may name its own values; a resumed submission may have other inputs;
-//        settings for the verification of backups, and for file-by-file copies
+//        settings for the verification of backups, and for file-by-file copies; suspended
+//        schedules and maintenance mode
 
 #include "state/snapshot.h"
 
@@ -304,6 +305,11 @@ inline bool has_changed_inputs(const Snapshot& snapshot) {
 
 /// Backups may be verified in turn, and a volume may accept file-by-file copies.
 inline bool has_backup_verification(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 14;
+}
+
+/// A periodic job's schedule may be suspended, and a job's sites may be closed for maintenance.
+inline bool has_job_switches(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 14;
 }
 

@@ -144,6 +144,8 @@ struct PeriodicLaunch {
     Index modify_index{};
     /// Ends of other jobs' runs up to this index were dealt with (PeriodicConfig::after).
     Index followed{};
+    /// No launch before this time starts or is made up for. It stays set after the suspension.
+    WallTime suspended_until{};
 
     NL_FIELDS(
         PeriodicLaunch,
@@ -152,7 +154,8 @@ struct PeriodicLaunch {
         (3, launch),
         (4, create_index),
         (5, modify_index),
-        (6, followed)
+        (6, followed),
+        (7, suspended_until)
     )
 };
 

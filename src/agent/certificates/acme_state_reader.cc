@@ -1,7 +1,8 @@
 #include "agent/certificates/acme_state_reader.h"
 
 #include "agent/state_access/workload_access.h"
-#include "routing/route.h"
+#include "api/cluster/wanted_sites.h"
+#include "state/queries/job_switches.h"
 
 #include <utility>
 
@@ -21,6 +22,15 @@ acme::Claims claimed_hosts(const state::Snapshot& snapshot) {
             if (claim.is_preview) {
                 const auto job = snapshot.job(service.namespace_, service.job_id);
                 claim.is_preview = job != nullptr && job->ttl.value_or(Duration{}) > Duration{};
+            }
+        }
+    }
+    // A maintenance page needs its certificate even while the job is stopped.
+    for (const auto& job : state::jobs_in_maintenance(snapshot)) {
+        for (const routing::Route& route : api::site_routes(snapshot, *job)) {
+            if (!route.host.empty()) {
+                acme::Claim& claim = out[route.host][job->namespace_];
+                claim = {true, claim.is_preview && job->ttl.value_or(Duration{}) > Duration{}};
             }
         }
     }
@@ -51,7 +61,10 @@ Result<void> AcmeStateReader::read(const state::Snapshot& snapshot, bool with_se
         out = read_variables(snapshot, has_changed);
         variables_ = out ? variables_ : Index{};
     }
-    if (with_services && is_new(services_, state::TableId::Services)) {
+    std::string maintenance = with_services ? api::maintenance_revision(snapshot) : maintenance_;
+    if (with_services &&
+        (is_new(services_, state::TableId::Services) || maintenance != maintenance_)) {
+        maintenance_ = std::move(maintenance);
         acme_state_.set_claims(claimed_hosts(snapshot));
         has_changed = true;
     }

@@ -25,6 +25,7 @@ private:
     KeyringHost* keyring_;
     // The table indexes at the last read.
     Index variables_;
+    std::string maintenance_;
     Index services_;
     Index nodes_;
 };

@@ -54,6 +54,9 @@ std::shared_ptr<const routing::Table> decode_table(const EncodedTable& table) {
             );
         }
     }
+    for (const routing::ClosedJob& job : table.closed) {
+        routing::close_sites(job, entries);
+    }
     std::vector<routing::Route> wanted;
     for (const std::string& tag : table.wanted) {
         if (auto route = routing::read_tag(tag).value_or(std::nullopt)) {

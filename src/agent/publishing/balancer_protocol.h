@@ -5,7 +5,7 @@
 #include "api/metrics.h"
 #include "balancer/certificates.h"
 #include "base/codec.h"
-#include "routing/table.h"
+#include "routing/maintenance.h"
 
 #include <optional>
 #include <string>
@@ -39,7 +39,9 @@ struct EncodedTable {
     std::vector<routing::Options> options{};
     /// The routes of the sites that should run, as service tags.
     std::vector<std::string> wanted{};
-    NL_FIELDS(EncodedTable, (1, routes), (2, options), (3, wanted))
+    /// The jobs in maintenance mode.
+    std::vector<routing::ClosedJob> closed{};
+    NL_FIELDS(EncodedTable, (1, routes), (2, options), (3, wanted), (4, closed))
 };
 
 EncodedTable encode_table(const routing::Table& table);

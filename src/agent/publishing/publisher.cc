@@ -50,6 +50,8 @@ Result<std::unique_ptr<Publisher>> Publisher::open(
     out->addresses_ = std::move(started->addresses);
     out->certificates_in_use_ = std::move(started->certificates);
     if (started->inherited.table) {
+        // The routes must not remember a maintenance page as an option of their own.
+        started->inherited.table->closed.clear();
         out->table_ = decode_table(*started->inherited.table);
         out->routes_.restore(*out->table_, io::now());
     }
@@ -71,11 +73,12 @@ Publisher::Publisher(
     PublishSettings settings, std::string directory, BalancerSetup setup, CertificateWatch::Ask ask
 )
     : settings_(std::move(settings)),
-      balancer_(std::move(directory), std::move(setup)),
+      balancer_(directory, std::move(setup)),
       routes_(settings_.allow),
-      wanted_(std::move(ask), settings_.allow),
+      wanted_(std::move(ask), settings_.allow, std::move(directory) + "/maintenance"),
       table_(std::make_shared<const routing::Table>()),
       loop_({.name = "publish"}) {
+    maintenance_revision_ = wanted_.closed().revision;
     loop_.set_drained([this] { publish(); });
 }
 
@@ -118,6 +121,9 @@ void Publisher::check_balancer() {
         io::log_error("publish", "{}", response.error().message);
     }
     const bool has_other_sites = is_complete_ && wanted_.poll(own_node_, node_secret_, io::now());
+    if (response && is_complete_ && !has_changed_ && !has_other_sites) {
+        report_maintenance_revision();
+    }
     has_changed_ = has_changed_ || has_other_sites || io::now() >= routes_.next_update();
     publish();
     std::vector<model::NodeProblem> problems;
@@ -151,6 +157,15 @@ void Publisher::check_balancer() {
         attributes_changed_();
     }
     loop_.run_at(io::now() + kBalancerCheckInterval, [this] { check_balancer(); });
+}
+
+void Publisher::report_maintenance_revision() {
+    const std::string& revision = wanted_.closed().revision;
+    std::unique_lock lock(mutex_);
+    if (std::exchange(maintenance_revision_, revision) != revision) {
+        lock.unlock();
+        attributes_changed_();
+    }
 }
 
 std::optional<model::NodeProblem> Publisher::clear_text_problem() const {
@@ -260,6 +275,7 @@ StringMap Publisher::attributes() const {
         }
     }
     out.merge(acme::attributes_of(facts));
+    out.emplace(api::kMaintenanceAttribute, maintenance_revision_);
     return out;
 }
 
@@ -350,8 +366,11 @@ void Publisher::publish() {
     }
     EncodedTable encoded = encode_table(*table);
     encoded.wanted = wanted_.tags();
+    encoded.closed = wanted_.closed().jobs;
     // After a failure, check_balancer() reports it and delivers the table.
-    static_cast<void>(balancer_.update({.table = std::move(encoded)}));
+    if (balancer_.update({.table = std::move(encoded)})) {
+        report_maintenance_revision();
+    }
     log_route_changes(*table_, *table);
     table_ = std::move(table);
 }

@@ -71,6 +71,7 @@ private:
     void publish();
     /// Periodically restarts a failed process, and expires old instances.
     void check_balancer();
+    void report_maintenance_revision();
     std::optional<model::NodeProblem> clear_text_problem() const;
     std::optional<model::NodeProblem> withheld_instances_problem() const;
     CertificateWatch::Uses install_certificates(const CertificateSet& set);
@@ -79,13 +80,15 @@ private:
     PublishSettings settings_;
     mutable BalancerClient balancer_;
     std::function<void()> attributes_changed_;
-    /// Guards the next three members.
+    /// Guards the next four members.
     mutable std::mutex mutex_;
     /// Empty until the load balancer has started.
     std::vector<std::string> addresses_;
     std::vector<model::NodeProblem> problems_;
     /// The certificates that the load balancer uses.
     CertificateWatch::Uses certificates_in_use_;
+    /// The revision of the closed sites that the load balancer has.
+    std::string maintenance_revision_;
 
     // Accessed only on the loop.
     Uuid own_node_;

@@ -2,6 +2,8 @@
 
 #include "agent/http/buffered_response.h"
 #include "base/value_access.h"
+#include "io/files.h"
+#include "io/log.h"
 #include "wire/value_json.h"
 
 namespace nl::agent {
@@ -13,14 +15,27 @@ constexpr Duration kWantedSitesRetry = seconds(5);
 
 }  // namespace
 
+WantedSites::WantedSites(
+    CertificateWatch::Ask ask, routing::Routes::Allowed allowed, std::string file
+)
+    : ask_(std::move(ask)), allowed_(std::move(allowed)), file_(std::move(file)) {
+    if (const auto stored = io::read_file(file_)) {
+        closed_ = decode<ClosedSites>(*stored).value_or(ClosedSites{});
+    }
+}
+
 bool WantedSites::poll(const Uuid& node, const Uuid& secret, Instant now) {
-    if (response_.valid() &&
-        response_.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
-        return take(response_.get(), now);
+    const bool has_changed =
+        response_.valid() &&
+        response_.wait_for(std::chrono::seconds(0)) == std::future_status::ready &&
+        take(response_.get(), now);
+    if (now >= next_request_) {
+        request_sites(node, secret, now);
     }
-    if (now < next_request_) {
-        return false;
-    }
+    return has_changed;
+}
+
+void WantedSites::request_sites(const Uuid& node, const Uuid& secret, Instant now) {
     next_request_ = now + kWantedSitesTimeout;
     api::Request request;
     request.method = "GET";
@@ -33,7 +48,6 @@ bool WantedSites::poll(const Uuid& node, const Uuid& secret, Instant now) {
         promise->set_value(std::move(response));
     };
     ask_(std::move(request), std::make_shared<BufferedResponse>(deliver));
-    return false;
 }
 
 bool WantedSites::take(const api::Response& response, Instant now) {
@@ -49,15 +63,45 @@ bool WantedSites::take(const api::Response& response, Instant now) {
     }
     std::vector<std::string> tags;
     for (const auto& [ns, listed] : *body.as_map()) {
-        for (std::string& tag : text_list_at(body, {ns})) {
-            const auto route = routing::read_tag(tag).value_or(std::nullopt);
-            if (route && routing::Routes::may_publish(allowed_, ns, route->host)) {
-                tags.push_back(std::move(tag));
-            }
-        }
+        std::ranges::move(publishable(ns, text_list_at(body, {ns})), std::back_inserter(tags));
     }
     tags_.swap(tags);
-    return tags_ != tags;
+    return take_closed(body) || tags_ != tags;
+}
+
+std::vector<std::string> WantedSites::publishable(
+    const std::string& ns, std::vector<std::string> tags
+) const {
+    std::erase_if(tags, [&](const std::string& tag) {
+        const auto route = routing::read_tag(tag).value_or(std::nullopt);
+        return !route || !routing::Routes::may_publish(allowed_, ns, route->host);
+    });
+    return tags;
+}
+
+bool WantedSites::take_closed(const Value& body) {
+    ClosedSites closed;
+    for (const Value& job : list_at(body, {api::kMaintenanceMember, "Jobs"})) {
+        const std::string ns = text_at(job, {"Namespace"});
+        closed.revision = text_at(body, {api::kMaintenanceMember, "Revision"});
+        closed.jobs.push_back(
+            {ns,
+             text_at(job, {"ID"}),
+             publishable(ns, text_list_at(job, {"Tags"})),
+             text_at(job, {"Page"})}
+        );
+    }
+    if (closed == closed_) {
+        return false;
+    }
+    closed_ = std::move(closed);
+    // An earlier release would never update the file, so none remains without a need.
+    const auto stored = closed_.jobs.empty() ? io::remove_file(file_)
+                                             : io::write_file_atomic(file_, encode(closed_));
+    if (!stored) {
+        io::log_warn("publish", "cannot store the maintenance mode: {}", stored.error().message);
+    }
+    return true;
 }
 
 }  // namespace nl::agent

@@ -1,4 +1,5 @@
-// Programs run beside tasks: `alloc exec` and a job's actions, as WebSocket sessions. The session
+// Programs run beside tasks: `alloc exec` and a job's actions, as WebSocket sessions. Forwarded
+// ports and copies of files use the same messages and need the same rights. The session
 // is a value: the client's messages become input of the node's call, the call's items become
 // messages. Refusals after the handshake are closes, with 1011 for what would be 500 and 1008 for
 // any other status.
@@ -11,7 +12,8 @@
 #include "api/status.h"
 #include "base/codec.h"
 #include "jobspec/driver_options.h"
-#include "protocol/node_calls.h"
+#include "protocol/copy_stream.h"
+#include "protocol/port_calls.h"
 #include "state/queries/trusted_nodes.h"
 #include "wire/value_json.h"
 
@@ -19,6 +21,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <utility>
 
 namespace nl::api {
@@ -27,6 +30,7 @@ namespace {
 constexpr std::uint16_t kCloseNormal = 1000;
 constexpr std::uint16_t kClosePolicy = 1008;
 constexpr std::uint16_t kCloseInternal = 1011;
+constexpr std::uint16_t kCloseTryAgain = 1013;
 /// A close frame holds 125 bytes, two of them the code.
 constexpr std::size_t kReasonBytesMax = 123;
 constexpr std::int64_t kHandshakeVersion = 1;
@@ -116,6 +120,7 @@ private:
             refuse(step, std::move(source.error()));
             return;
         }
+        method_ = source->request.method;
         step.open = std::move(*source);
         begun_ = true;
         beat_ = context.now + kExecHeartbeat;
@@ -210,11 +215,21 @@ private:
                 );
             }
         };
+        if (method_ != protocol::CallMethod::Exec && !std::exchange(is_connected_, true)) {
+            step.messages.emplace_back("{\"connected\":true}");
+        }
         data("stdout", output->stdout_data);
-        data("stderr", output->stderr_data);
+        if (method_ != protocol::kPortForward) {
+            data("stderr", output->stderr_data);
+        } else if (!output->stderr_data.empty()) {
+            step.messages.emplace_back("{\"stdout\":{\"close\":true}}");
+        }
         if (output->exited) {
             exited_ = true;
-            step.messages.emplace_back("{\"stdout\":{\"close\":true}}");
+            // A forwarded connection that has broken must not appear to have ended in order.
+            if (method_ != protocol::kPortForward) {
+                step.messages.emplace_back("{\"stdout\":{\"close\":true}}");
+            }
             if (!tty_) {
                 step.messages.emplace_back("{\"stderr\":{\"close\":true}}");
             }
@@ -229,6 +244,14 @@ private:
             step.close = SessionClose{.code = kCloseNormal, .reason = ""};
         } else if (result) {
             refuse(step, {500, "the command terminated without an exit code"});
+        } else if (method_ != protocol::CallMethod::Exec &&
+                   result.error().code == ErrorCode::Unimplemented) {
+            refuse(step, {501, "the task's node is too old for this command; upgrade it"});
+        } else if (method_ == protocol::kPortForward &&
+                   result.error().code == ErrorCode::Unavailable) {
+            step.close = SessionClose{
+                .code = kCloseTryAgain, .reason = result.error().message.substr(0, kReasonBytesMax)
+            };
         } else {
             refuse(step, {http_status(result.error().code), result.error().message});
         }
@@ -238,6 +261,8 @@ private:
     const Route& route_;
     bool waits_for_token_;
     bool tty_;
+    protocol::CallMethod method_ = protocol::CallMethod::Exec;
+    bool is_connected_ = false;
     bool exited_ = false;
     /// Access was granted and the program asked for.
     bool begun_ = false;
@@ -401,6 +426,97 @@ Outcome exec(const Request& request, const PathValues& path, const Context&) {
     );
 }
 
+/// Adds the method and its arguments to a call for the task.
+using CompleteCall =
+    std::function<std::expected<void, Refusal>(const state::AllocView&, protocol::CallRequest&)>;
+
+Outcome begin_stream(const Request& request, const std::string& id, const CompleteCall& complete) {
+    const Asked asked{.task = text_param(request, "task"), .command = {}};
+    return begin_session(
+        request,
+        asked,
+        [=](const Request&, const Context& context) -> std::expected<NodeSource, Refusal> {
+            NL_TRY(auto alloc, find_alloc(context, id));
+            if (!has_task(alloc, asked.task)) {
+                return std::unexpected(
+                    Refusal{400, fmt::format("unknown task name \"{}\"", asked.task)}
+                );
+            }
+            NL_TRY_VOID(check_driver(context, alloc, asked.task));
+            NodeSource source = exec_call(alloc, asked.task, {}, false);
+            NL_TRY_VOID(complete(alloc, source.request));
+            return source;
+        }
+    );
+}
+
+/// Returns the port on which the task listens, given its number or its label; 0 if it is neither.
+std::int64_t task_port(const state::AllocView& alloc, const std::string& text) {
+    const model::AllocatedResources* resources = alloc.own_resources();
+    std::uint16_t number = 0;
+    const char* end = text.data() + text.size();
+    if (std::from_chars(text.data(), end, number).ptr == end || resources == nullptr ||
+        !resources->shared) {
+        return text.find_first_not_of("0123456789") == std::string::npos ? number : 0;
+    }
+    const auto& ports = resources->shared->ports;
+    const auto port = std::ranges::find(ports, text, &model::AllocatedPortMapping::label);
+    return port == ports.end() ? 0 : port->to > 0 ? port->to : port->value;
+}
+
+Outcome forward_port(const Request& request, const PathValues& path, const Context&) {
+    NL_TRY(const auto& only_checks, bool_param(request, "check"));
+    return begin_stream(
+        request,
+        path[0],
+        [port = text_param(request, "port"), connects = !only_checks.value_or(false)](
+            const state::AllocView& alloc, protocol::CallRequest& call
+        ) -> std::expected<void, Refusal> {
+            call.method = protocol::kPortForward;
+            call.offset = task_port(alloc, port);
+            call.follow = connects;
+            if (call.offset == 0) {
+                return std::unexpected(Refusal{
+                    400,
+                    fmt::format(
+                        "\"{}\" is neither a port number nor the label of one of the group's ports",
+                        port
+                    )
+                });
+            }
+            return {};
+        }
+    );
+}
+
+template <bool Uploads>
+Outcome copy_files(const Request& request, const PathValues& path, const Context&) {
+    std::vector<std::string> arguments{
+        Uploads ? protocol::kCopyUpload : protocol::kCopyDownload, text_param(request, "path")
+    };
+    if (Uploads) {
+        arguments.push_back(text_param(request, "name"));
+    }
+    if (std::ranges::any_of(arguments, [](const std::string& one) {
+            return one.empty() || one.contains('\0');
+        })) {
+        return text_response(
+            400, Uploads ? "a path and a name are required" : "a path is required"
+        );
+    }
+    return begin_stream(
+        request,
+        path[0],
+        [arguments](
+            const state::AllocView&, protocol::CallRequest& call
+        ) -> std::expected<void, Refusal> {
+            call.method = protocol::kCopyFiles;
+            call.command = arguments;
+            return {};
+        }
+    );
+}
+
 /// An allocation of the job that runs the task, any of them.
 std::expected<state::AllocView, Refusal> pick_alloc(
     const Context& context,
@@ -493,6 +609,27 @@ constexpr Route kExecRoutes[] = {
      "Run a command in a task's environment (WebSocket).",
      exec,
      {.timer = "alloc.exec", .speaks = Speaks::WebSocket}},
+    {{kGet,
+      "/v1/client/allocation/{alloc}/port-forward",
+      Where::Server,
+      "alloc:alloc-exec",
+      "task port check"},
+     "Connect to a TCP port of a task (WebSocket).",
+     forward_port,
+     {.speaks = Speaks::WebSocket}},
+    {{kGet, "/v1/client/allocation/{alloc}/download", Where::Server, "alloc:alloc-exec", "task path"
+     },
+     "Copy a file or a directory out of a task (WebSocket).",
+     copy_files<false>,
+     {.speaks = Speaks::WebSocket}},
+    {{kGet,
+      "/v1/client/allocation/{alloc}/upload",
+      Where::Server,
+      "alloc:alloc-exec",
+      "task path name"},
+     "Copy a file or a directory into a task (WebSocket).",
+     copy_files<true>,
+     {.speaks = Speaks::WebSocket}},
     {{kGet,
       "/v1/job/{id*}/action",
       Where::Server,

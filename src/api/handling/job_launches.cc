@@ -1,6 +1,7 @@
 #include "api/handling/job_launches.h"
 
 #include "server/runs/periodic.h"
+#include "state/queries/job_switches.h"
 
 #include <algorithm>
 #include <functional>
@@ -9,11 +10,15 @@
 namespace nl::api {
 
 WallTime next_launch(const model::Job& job, const Context& context) {
-    if (!job.periodic || !job.periodic->enabled || job.stop) {
+    const WallTime resumes =
+        context.state ? state::suspended_until(context.state, job) : WallTime{};
+    if (!job.periodic || !job.periodic->enabled || job.stop ||
+        resumes == state::kSuspendedIndefinitely) {
         return {};
     }
     const auto launches = server::Launches::of(*job.periodic, context.agent->zones.get());
-    return launches ? launches->next(context.wall).value_or(WallTime{}) : WallTime{};
+    const WallTime after = std::max(context.wall, resumes - nanoseconds(1));
+    return launches ? launches->next(after).value_or(WallTime{}) : WallTime{};
 }
 
 std::vector<std::shared_ptr<const model::Job>> launches_of(

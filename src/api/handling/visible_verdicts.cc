@@ -7,6 +7,7 @@
 #include "server/verdicts/status_names.h"
 #include "server/verdicts/verdict_table.h"
 #include "server/verdicts/verdicts.h"
+#include "state/queries/job_switches.h"
 #include "state/queries/network.h"
 #include "wire/json.h"
 
@@ -87,6 +88,7 @@ void VisibleVerdicts::watch(Look& look, std::string_view ns) const {
           TableId::Deployments,
           TableId::Evals,
           TableId::Services,
+          TableId::PeriodicLaunches,
           TableId::Runs}) {
         look.index = std::max(look.index, waitable_index(context_, table));
         look.keys.push_back(watch_list(table, ns));
@@ -95,6 +97,9 @@ void VisibleVerdicts::watch(Look& look, std::string_view ns) const {
         look.index = std::max(look.index, waitable_index(context_, state::kNetworkChanges));
         look.keys.push_back(state::watch_table(state::kNetworkChanges));
     }
+    // Maintenance mode is a variable.
+    look.index = std::max(look.index, waitable_index(context_, TableId::Variables));
+    look.keys.push_back(watch_list(TableId::Variables, state::kMaintenanceNamespace));
     look.good_until = until_;
 }
 

@@ -319,7 +319,18 @@ Result<void> print_deployed_address(
     } else if (!http.empty()) {
         published = published_address(place, false, http);
     }
-    if (waits && !published.empty() && !address.empty() && !is_in_maintenance(job)) {
+    NL_TRY(
+        const Value maintenance,
+        waits && !published.empty() ? api.find_if_allowed({"maintenance", "job", job["ID"].text()})
+                                    : Value()
+    );
+    if (Doc(maintenance)["Enabled"].flag()) {
+        context.ui().warn(fmt::format(
+            "The site is closed for maintenance. To open it: {} maintenance off {}",
+            context.program(),
+            job["ID"].text()
+        ));
+    } else if (waits && !published.empty() && !address.empty() && !is_in_maintenance(job)) {
         NL_TRY(const bool is_confirmed, await_published_url(context, api, published));
         if (!is_confirmed && !had_certificate && published.starts_with("https:")) {
             context.env().sleep(kCertificatePropagationDelay);

@@ -2,7 +2,7 @@
 // exec`, so an allocation's ID or -job still selects those commands.
 #include "base/shell_quote.h"
 #include "cli/everyday/forward.h"
-#include "cli/everyday/target.h"
+#include "cli/everyday/instance.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/submission_lookup.h"
 #include "cli/runs/job_logs.h"
@@ -24,8 +24,10 @@ bool may_be_id_prefix(std::string_view word) {
 /// Returns true if the command line is one of `alloc logs` or `alloc exec`.
 Result<bool> names_allocation(Context& context, TargetResolver& resolver) {
     const std::string word = context.argument(0);
-    if (context.on("job") || !may_be_id_prefix(word)) {
-        return context.on("job");
+    const bool has_job_flag =
+        find_flag(context.command().flags, "job") != nullptr && context.on("job");
+    if (has_job_flag || !may_be_id_prefix(word)) {
+        return has_job_flag;
     }
     if (word.size() < kListedIdLength && resolver.is_local_service(word)) {
         return false;
@@ -193,23 +195,26 @@ Result<JobService> choose_exec_service(const Context& context, const CommandTarg
     }
     if (out.size() != 1) {
         return failure(
-            "Name one service of job \"{0}\": {1} exec {2}SERVICE COMMAND\nIts services are: {3}",
+            "Name one service of job \"{0}\": {1} {4} {2}SERVICE{5}\nIts services are: {3}",
             target.id,
             context.program(),
             target.is_inferred ? "" : shell_word(target.id) + " ",
-            service_names(target.job)
+            service_names(target.job),
+            context.command().path,
+            context.command().path == "exec" ? " COMMAND"
+            : context.command().path == "cp" ? ":PATH"
+                                             : " PORT"
         );
     }
     return out.front();
 }
 
-struct RunningInstance {
-    std::string allocation;
-    std::string task;
-};
-
 Result<RunningInstance> find_running_instance(
-    const Context& context, Api& api, const CommandTarget& target, const JobService& service
+    const Context& context,
+    Api& api,
+    const CommandTarget& target,
+    const JobService& service,
+    const std::string& preferred = {}
 ) {
     NL_TRY_OR(
         const Value allocs,
@@ -217,9 +222,10 @@ Result<RunningInstance> find_running_instance(
         "Error querying job allocations"
     );
     // An instance that is being stopped, or a canary, may disappear during the session.
-    const auto rank = [](Doc alloc) {
+    const auto rank = [&](Doc alloc) {
         return std::tuple(
             alloc["DesiredStatus"].text() == "run",
+            alloc["ID"].text() == preferred,
             !alloc["DeploymentStatus"]["Canary"].flag(),
             alloc["CreateIndex"].integer()
         );
@@ -318,6 +324,56 @@ std::vector<FlagSpec> logs_flags(const Registry& registry) {
 }
 
 }  // namespace
+
+Result<InstanceFinder> InstanceFinder::open(
+    const Context& context, Api& api, const std::vector<std::string>& names
+) {
+    NL_TRY(Context named, forwarded(context, context.command().path, {}, names));
+    TargetResolver resolver(named, api);
+    InstanceFinder out(context, api);
+    NL_TRY(out.is_pinned_, names_allocation(named, resolver));
+    if (out.is_pinned_) {
+        NL_TRY(const Value alloc, find_allocation(named, api, names.front()));
+        NL_TRY(
+            out.service_.name,
+            choose_task(named, alloc, names.size() > 1 ? names[1] : named.text("task"))
+        );
+        out.allocation_ = Doc(alloc)["ID"].text();
+        return out;
+    }
+    auto target = resolver.resolve({});
+    if (!target && !names.empty() && !is_temporary(target.error()) &&
+        !resolver.is_local_service(names.front())) {
+        NL_TRY(const Value submitted, find_submission(named, api, names.front()));
+        if (const std::string id = Doc(submitted)["ID"].text(); !id.empty()) {
+            NL_TRY(Value job, api.get({"job", id}));
+            std::vector<JobService> services =
+                names.size() > 1 ? find_services(job, names[1]) : list_services(job);
+            if (services.empty()) {
+                return unknown_service(job, names.back());
+            }
+            target =
+                CommandTarget{.id = id, .job = std::move(job), .services = std::move(services)};
+        }
+    }
+    NL_TRY(out.target_, std::move(target));
+    NL_TRY_VOID(check_compose_project_name(named, out.target_));
+    NL_TRY(out.service_, choose_exec_service(named, out.target_));
+    mention_preview(context, api, out.target_);
+    return out;
+}
+
+Result<RunningInstance> InstanceFinder::find() {
+    if (is_pinned_) {
+        return RunningInstance{allocation_, service_.name};
+    }
+    NL_TRY(
+        RunningInstance instance,
+        find_running_instance(*context_, *api_, target_, service_, allocation_)
+    );
+    allocation_ = instance.allocation;
+    return instance;
+}
 
 void add_instance_commands(Registry& registry) {
     const std::vector<FlagSpec> flags = logs_flags(registry);

@@ -66,10 +66,29 @@ public:
             {"Restarts", counts.restarts},
             {"StartedAt", counts.started.is_zero() ? Value() : Value(to_rfc3339(counts.started))},
             {"URL", wanted == 0 ? "" : url_of(service)},
+            {"Maintenance", is_closed(service)},
         };
     }
 
 private:
+    bool is_closed(const JobService& service) {
+        const auto is_site = [](Doc registration) {
+            return !registration["Publish"].list().empty() ||
+                   std::ranges::any_of(registration["Tags"].list(), [](Doc tag) {
+                       return tag.text().starts_with("urlprefix-");
+                   });
+        };
+        const auto has_site = [&](const std::string& task) {
+            return std::ranges::any_of(group_registrations(service, task), is_site) ||
+                   std::ranges::any_of(
+                       task_of_service(job_, service, task)["Services"].list(), is_site
+                   );
+        };
+        return std::ranges::any_of(service.tasks, has_site) &&
+               Doc(api_.get_for_display({"maintenance", "job", job_["ID"].text()}))["Enabled"].flag(
+               );
+    }
+
     /// Returns the status of the current version's deployment; empty if it has none.
     std::string deployment_status() const {
         const Doc deployment(deployment_);
@@ -158,7 +177,8 @@ private:
 
     const char* status_of(const InstanceCounts& counts, std::int64_t wanted) const {
         if (launches_runs() && !job_["Stop"].flag()) {
-            return "scheduled";
+            const Value verdict = api_.get_for_display({"job", job_["ID"].text(), "verdict"});
+            return Doc(verdict)["Cause"].text() == "schedule-off" ? "suspended" : "scheduled";
         }
         if (wanted == 0) {
             return counts.running > 0                             ? "stopping"
@@ -389,7 +409,7 @@ void print_service_table(const Context& context, const Value::List& services, bo
             {one["Namespace"].text(),
              one["Job"].text(),
              one["Service"].text(),
-             one["Status"].text(),
+             one["Status"].text() + (one["Maintenance"].flag() ? " (maintenance)" : ""),
              fmt::format("{}/{}", one["Healthy"].integer(), one["Wanted"].integer()),
              context.on("verbose") ? image : shortened_image(image),
              one["Restarts"].integer_text(),

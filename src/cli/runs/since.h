@@ -1,5 +1,5 @@
 #pragma once
-// The flag -since of `job logs` and `job runs`.
+// The flags -since and -until.
 
 #include "cli/context.h"
 
@@ -7,5 +7,7 @@ namespace nl::cli {
 
 /// Returns the time that the flag names, as an age such as 30m or 7d, or as a date.
 Result<WallTime> parse_since_flag(const Context& context);
+/// The same for -until, whose duration lies in the future.
+Result<WallTime> parse_until_flag(const Context& context);
 
 }  // namespace nl::cli

@@ -48,8 +48,8 @@ constexpr auto kOtherToolWords = std::to_array<OtherToolWord>({
      "To see a job's rollout: nomad-lite job status {job}\n"
      "To pause or resume it: nomad-lite deployment pause ID, nomad-lite deployment resume ID"},
     {"",
-     "maintenance|live",
-     "Set `maintenance` in the job's `publish` block. To read about it: nomad-lite job help publish"
+     "live|app maintenance|app live",
+     "To close a site, and to open it again: nomad-lite maintenance on, nomad-lite maintenance off"
     },
 
     // Stopping and removing.
@@ -65,6 +65,7 @@ constexpr auto kOtherToolWords = std::to_array<OtherToolWord>({
     {"",
      "pause|suspend|stash",
      "To pause a submitted array: nomad-lite job pause {id}\n"
+     "To suspend a schedule: nomad-lite job periodic suspend {id}\n"
      "To stop one service: nomad-lite job scale {job} SERVICE 0"},
     {"",
      "unpause|enqueue",
@@ -91,8 +92,9 @@ constexpr auto kOtherToolWords = std::to_array<OtherToolWord>({
      "To list the services with their health: nomad-lite ps"},
     {"", "images|image|image ls|image show", "To see each service's image: nomad-lite ps"},
     {"",
-     "port|ports|url|open|ips|expose|port-forward|proxy",
+     "port|ports|url|open|ips|expose|proxy",
      "To see each service's URL: nomad-lite ps\n"
+     "To reach a private port: nomad-lite port-forward SERVICE PORT\n"
      "To see the address and port of each instance: nomad-lite service list, nomad-lite service "
      "info NAME"},
     {"",
@@ -114,9 +116,9 @@ constexpr auto kOtherToolWords = std::to_array<OtherToolWord>({
      "For a shell in a service: nomad-lite exec {service}\n"
      "For a shell with cores and GPUs from the queue: nomad-lite job shell"},
     {"",
-     "cp|copy|sftp|ssh sftp|scp",
-     "To copy a file out: nomad-lite exec -T SERVICE cat PATH > FILE\n"
-     "To copy a file in: nomad-lite exec -T SERVICE sh -c 'cat > PATH' < FILE"},
+     "copy|sftp|ssh sftp|scp",
+     "To copy a file out: nomad-lite cp SERVICE:PATH FILE\n"
+     "To copy a file in: nomad-lite cp FILE SERVICE:PATH"},
     {"",
      "run-once|one-off|migrate|app exec|machine run",
      "To run a command in a new instance: nomad-lite job run-once -task SERVICE {job} COMMAND\n"

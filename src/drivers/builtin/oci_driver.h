@@ -79,6 +79,10 @@ public:
     Result<std::unique_ptr<client::ExecProcess>> exec(
         const client::TaskId& id, const client::ExecSpec& spec, client::ExecHandlers handlers
     ) override;
+    Result<client::TaskProcess> task_process(const client::TaskId& id) override {
+        NL_TRY(const int pid, first_process(id));
+        return client::TaskProcess{pid, true};
+    }
     void close() override;
 
 protected:

@@ -589,6 +589,15 @@ client::CounterReader ContainerdTasks::counter_reader(const client::TaskId& id) 
     };
 }
 
+Result<std::int64_t> ContainerdTasks::container_process(const client::TaskId& id) {
+    const auto task = find(id);
+    if (!task) {
+        return fail(ErrorCode::NotFound, "task \"{}\" is not running", id.task);
+    }
+    NL_TRY(const auto found, api_->call<ctr::OneProcess>("Tasks/Get", process_id(task->kept.container)));
+    return found.process().status() == ctr::RUNNING ? std::int64_t{found.process().pid()} : 0;
+}
+
 Result<model::TaskResourceUsage> ContainerdTasks::usage(const client::TaskId& id) {
     const auto task = find(id);
     if (!task) {

@@ -48,6 +48,7 @@ public:
     void stats(const client::TaskId& id, Ticket ticket);
     void destroy(const client::TaskId& id, Ticket ticket);
     Result<model::TaskResourceUsage> usage(const client::TaskId& id);
+    Result<std::int64_t> container_process(const client::TaskId& id);
     client::CounterReader counter_reader(const client::TaskId& id) const;
     Result<std::unique_ptr<client::ExecProcess>> exec(
         const client::TaskId& id, const client::ExecSpec& spec, client::ExecHandlers handlers

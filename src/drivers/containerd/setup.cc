@@ -30,6 +30,10 @@ public:
     Result<model::TaskResourceUsage> usage(const client::TaskId& id) override {
         return tasks_->usage(id);
     }
+    Result<client::TaskProcess> task_process(const client::TaskId& id) override {
+        NL_TRY(const std::int64_t pid, tasks_->container_process(id));
+        return client::TaskProcess{static_cast<int>(pid), true};
+    }
     Result<client::CounterReader> counter_reader(const client::TaskId& id) override {
         return tasks_->counter_reader(id);
     }

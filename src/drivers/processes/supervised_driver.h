@@ -24,6 +24,13 @@ public:
     Result<client::CounterReader> counter_reader(const client::TaskId& id) override {
         return tasks_.counter_reader(id);
     }
+    Result<client::TaskProcess> task_process(const client::TaskId& id) override {
+        const int pid = tasks_.pid_of(id);
+        if (pid == 0 || !tasks_.is_running(id)) {
+            return fail(ErrorCode::NotFound, "task \"{}\" is not running", id.task);
+        }
+        return client::TaskProcess{pid, false};
+    }
     void destroy(const client::TaskId& id, Ticket ticket) override { tasks_.destroy(id, ticket); }
 
 protected:

@@ -8,9 +8,11 @@
 
 #include <boost/asio/connect.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/posix/stream_descriptor.hpp>
 #include <boost/beast/http/error.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <openssl/err.h>
 #include <openssl/rand.h>
@@ -540,7 +542,8 @@ Result<HttpClient::SessionEnd> HttpClient::websocket(
     const ClientRequest& request,
     const std::function<bool(BytesView)>& on_message,
     const std::function<bool(Bytes&)>& outgoing,
-    Duration poll
+    Duration poll,
+    const LocalSocket* local
 ) {
     Core& core = *core_;
     NL_TRY(auto refusal, core.upgrade(request));
@@ -563,6 +566,25 @@ Result<HttpClient::SessionEnd> HttpClient::websocket(
     core.read_buffer.resize(kReadBytes);
     Bytes sending;
     std::deque<Bytes> replies;
+    using Descriptor = asio::posix::stream_descriptor;
+    Descriptor watched(core.io);
+    if (local != nullptr) {
+        watched.assign(::fcntl(local->fd, F_DUPFD_CLOEXEC, 0), failed);
+    }
+    if (failed) {
+        core.drop();
+        return std::unexpected(core.broken("cannot start a session with", failed));
+    }
+    bool awaits_readable = false;
+    bool awaits_writable = false;
+    const auto await_local = [&](Descriptor::wait_type what, bool& is_awaited) {
+        if (!std::exchange(is_awaited, true)) {
+            watched.async_wait(what, [&progress, flag = &is_awaited](ErrorCodeAsio) {
+                *flag = false;
+                progress = true;
+            });
+        }
+    };
     // The other side is told of the end if nothing is on its way to it.
     const auto say_end = [&] {
         if (write_ended) {
@@ -614,7 +636,18 @@ Result<HttpClient::SessionEnd> HttpClient::websocket(
                 });
             }
         }
-        if (read_ended) {
+        const auto state = local != nullptr ? local->update() : LocalSocket::State{};
+        if (state.is_finished) {
+            end = {kCloseNormal, "", {}};
+            say_end();
+            break;
+        }
+        if (state.wants_input && write_ended) {
+            await_local(Descriptor::wait_read, awaits_readable);
+        }
+        if (state.is_backed_up) {
+            await_local(Descriptor::wait_write, awaits_writable);
+        } else if (read_ended) {
             read_ended = false;
             core.stream->read_some(
                 asio::buffer(core.read_buffer),
@@ -633,9 +666,10 @@ Result<HttpClient::SessionEnd> HttpClient::websocket(
             break;
         }
         if (read_ended) {
-            arrived.assign(core.read_buffer, 0, size);
+            arrived.assign(core.read_buffer, 0, std::exchange(size, 0));
         }
     }
+    watched.close(failed);
     core.drop();
     return end;
 }

@@ -76,11 +76,26 @@ public:
         std::string reason;
         request::Response refused;
     };
+    /// A descriptor whose bytes the session carries, and whose readiness ends the wait for `poll`.
+    struct LocalSocket {
+        struct State {
+            /// `outgoing` would send what arrives on the descriptor.
+            bool wants_input = false;
+            /// No further message is read until the descriptor has taken the earlier ones.
+            bool is_backed_up = false;
+            /// Ends the session.
+            bool is_finished = false;
+        };
+        int fd = -1;
+        /// It is called before each wait.
+        std::function<State()> update;
+    };
     Result<SessionEnd> websocket(
         const ClientRequest& request,
         const std::function<bool(BytesView)>& on_message,
         const std::function<bool(Bytes&)>& outgoing,
-        Duration poll = milliseconds(20)
+        Duration poll = milliseconds(20),
+        const LocalSocket* local = nullptr
     );
 
     struct Core;

@@ -8,6 +8,7 @@
 #include "state/commands/job.h"
 #include "state/features.h"
 #include "state/launch_times.h"
+#include "state/queries/job_switches.h"
 #include "state/queries/sentinel.h"
 
 #include <fmt/format.h>
@@ -279,7 +280,10 @@ void Periodic::changed(
         after = after.is_zero() && !submitted.is_zero() ? wall : after;
         auto launches = Launches::of(*job->periodic, zones_.get());
         // A job that this server cannot launch (a zone only another's database has) is left alone.
-        const auto at = launches ? launches->due(after, wall) : std::nullopt;
+        const WallTime resumes = state::suspended_until(snapshot, *job);
+        const auto at = launches && resumes != state::kSuspendedIndefinitely
+                            ? launches->due(std::max(after, resumes - nanoseconds(1)), wall)
+                            : std::nullopt;
         if (at) {
             jobs_.emplace(key, Next{std::move(*launches), *at, std::nullopt});
             by_time_.emplace(*at, key);

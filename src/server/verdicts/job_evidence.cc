@@ -19,6 +19,7 @@
 #include "server/volumes/volume_location.h"
 #include "state/queries/attempts.h"
 #include "state/queries/items.h"
+#include "state/queries/job_switches.h"
 #include "state/queries/sticky_disks.h"
 #include "state/queries/unreachable_allocs.h"
 
@@ -814,6 +815,21 @@ void inspect_children(
     }
 }
 
+void inspect_schedule(
+    const state::Snapshot& state, const model::Job& job, WallTime now, JobObservation& seen
+) {
+    const WallTime resumes = state::suspended_until(state, job);
+    if (job.periodic && !job.periodic->enabled) {
+        seen.job.what = "disabled";
+    } else if (resumes == state::kSuspendedIndefinitely) {
+        seen.job.what = "suspended";
+    } else if (now < resumes) {
+        seen.job.what = "suspended until " + to_rfc3339(resumes);
+        seen.job.until = resumes;
+    }
+    seen.states.life = seen.job.what.empty() ? Life::Live : Life::Off;
+}
+
 Kind kind_of(const model::Job& job) {
     if (job.parameterized_job && !job.dispatched) {
         return Kind::Parameterized;
@@ -856,10 +872,13 @@ JobObservation inspect_job(
     JobObservation seen;
     seen.states.kind = kind_of(job);
     seen.job.since = WallTime{job.submit_time};
+    if (seen.states.kind == Kind::Service && state::is_in_maintenance(state, job)) {
+        seen.states.sites = Sites::Closed;
+    }
     if (job.stop) {
         seen.states.life = Life::Stopped;
     } else if (seen.states.kind == Kind::Periodic || seen.states.kind == Kind::Parameterized) {
-        seen.states.life = job.periodic && !job.periodic->enabled ? Life::Off : Life::Live;
+        inspect_schedule(state, job, now, seen);
         inspect_children(state, job, now, seen, answers);
     } else {
         JobInspector(state, job, now, seen, answers).look(is_current);

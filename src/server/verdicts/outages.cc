@@ -305,7 +305,8 @@ model::Verdict with_outages(
     const bool is_on_its_way = verdict.word == verdicts::Word::Starting ||
                                verdict.word == verdicts::Word::Updating ||
                                verdict.word == verdicts::Word::Waiting;
-    const model::TaskGroup* group = is_on_its_way || verdict.word == verdicts::Word::Healthy
+    const model::TaskGroup* group = is_on_its_way || verdict.word == verdicts::Word::Healthy ||
+                                            verdict.word == verdicts::Word::Maintenance
                                         ? group_without_instance(snapshot, job)
                                         : nullptr;
     if (const auto evidence =

@@ -11,16 +11,17 @@ namespace nl::server::verdicts {
 /// Worst first.
 enum class Word : unsigned char {
     Down, Failing, Unhealthy, Failed, Disconnected, Unreachable, Degraded, Waiting, RolledBack,
-    Outdated, NeedsPromotion, Draining, Ineligible, Paused, Updating, Starting, Running, Healthy,
-    Scheduled, Ready, Finished, Stopped
+    Outdated, NeedsPromotion, Draining, Ineligible, Paused, Maintenance, Updating, Starting,
+    Running, Healthy, Scheduled, Ready, Finished, Stopped
 };
 
 enum class Cause : unsigned char {
     CanaryCheckFails, CanaryFails, ChangedFiles, CheckFails, ChecksPending, CountZero, CutOff,
     DataReplaced, Dispatchable, DriverBroken, Finished, FirstDeployment, Healthy, InternalError,
-    LastRunFailed, LaunchInFuture, LinkBroken, MadeUp, NeedsPromotion, NoInstance, NoRoom, NodeAway,
-    NodeDisconnected, NodeDiskFull, NodeDown, NodeDrained, NodeDraining, NodeIneligible, NodeLost,
-    NodeReady, NodeStarting, NodeUnreachable, NothingRuns, OperationRetrying, OperationStalled,
+    LastRunFailed, LaunchInFuture, LinkBroken, MadeUp, Maintenance, NeedsPromotion, NoInstance,
+    NoRoom, NodeAway, NodeDisconnected, NodeDiskFull, NodeDown, NodeDrained, NodeDraining,
+    NodeIneligible, NodeLost, NodeReady, NodeStarting, NodeUnreachable, NothingRuns,
+    OperationRetrying, OperationStalled,
     RolledBack, RunFailed, RunFailing, RunPaused, RunStopped, RunWaits, Running, ScheduleOff,
     Scheduled, SomeChecksFail, Starting, Stopped, SuccessorFailed, TaskBlocked, TaskFails,
     TaskPaused, TaskWaits, UpdateFailed, UpdatePaused, Updating, WaitsForTurn

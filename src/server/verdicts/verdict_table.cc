@@ -34,6 +34,7 @@ struct JobPattern {
     AnyOf<Room> room{};
     AnyOf<Release> release{};
     AnyOf<Run> run{};
+    AnyOf<Sites> sites{};
 };
 struct JobRule {
     JobPattern when;
@@ -44,6 +45,8 @@ constexpr AnyOf<Kind> kLaunchers{Kind::Periodic, Kind::Parameterized};
 
 // clang-format off
 constexpr JobRule kJobRules[] = {
+    {{.life = {Life::Stopped}, .sites = {Sites::Closed}},
+     {Cause::Maintenance, Word::Maintenance, "it is stopped, and its sites show the maintenance page"}},
     {{.life = {Life::Stopped}},
      {Cause::Stopped, Word::Stopped}},
 
@@ -55,11 +58,14 @@ constexpr JobRule kJobRules[] = {
     {{.kind = kLaunchers, .run = {Run::Blocked}},
      {Cause::RunWaits, Word::Waiting, "a run is waiting: {what}", "{hint}", Source::Run}},
     {{.kind = kLaunchers, .life = {Life::Off}},
-     {Cause::ScheduleOff, Word::Paused, "its schedule is disabled"}},
+     {Cause::ScheduleOff, Word::Paused, "its schedule is {what}"}},
     {{.kind = {Kind::Periodic}},
      {Cause::Scheduled, Word::Scheduled}},
     {{.kind = {Kind::Parameterized}},
      {Cause::Dispatchable, Word::Ready, "waiting for dispatch"}},
+
+    {{.life = {Life::Off}, .sites = {Sites::Closed}},
+     {Cause::Maintenance, Word::Maintenance, "its count is 0, and its sites show the maintenance page"}},
 
     // Finished jobs.
     {{.life = {Life::Off}},
@@ -134,6 +140,8 @@ constexpr JobRule kJobRules[] = {
      {Cause::Running, Word::Running}},
     {{.kind = {Kind::Service}, .tasks = {Tasks::Running}, .checks = {Checks::Pending}},
      {Cause::ChecksPending, Word::Starting, "its checks have not passed yet"}},
+    {{.tasks = {Tasks::Running}, .checks = {Checks::Passing}, .sites = {Sites::Closed}},
+     {Cause::Maintenance, Word::Maintenance, "its sites show the maintenance page"}},
     {{.kind = {Kind::Service}, .tasks = {Tasks::Running}, .checks = {Checks::Passing}},
      {Cause::Healthy, Word::Healthy}},
 };
@@ -191,7 +199,7 @@ const StatusRule* matching_rule(const JobStates& s) {
     for (const auto& [when, then] : kJobRules) {
         if (when.kind.has(s.kind) && when.life.has(s.life) && when.tasks.has(s.tasks) &&
             when.checks.has(s.checks) && when.room.has(s.room) && when.release.has(s.release) &&
-            when.run.has(s.run)) {
+            when.run.has(s.run) && when.sites.has(s.sites)) {
             return &then;
         }
     }

@@ -17,7 +17,7 @@ enum class Life : unsigned char {
     Live,
     /// No allocation is running or will run.
     Over,
-    /// The count is 0, or the schedule is disabled.
+    /// The count is 0, or the schedule is disabled or suspended.
     Off,
     Stopped,
 };
@@ -68,6 +68,8 @@ enum class Run : unsigned char {
     Stopped
 };
 
+enum class Sites : unsigned char { Open, Closed };
+
 struct JobStates {
     Kind kind{};
     Life life{};
@@ -76,6 +78,7 @@ struct JobStates {
     Room room{};
     Release release{};
     Run run{};
+    Sites sites{};
 };
 
 enum class Contact : unsigned char {

@@ -42,6 +42,7 @@ std::vector<JobStates> all_job_states() {
     all = times(all, &JobStates::tasks, Tasks::Failing);
     all = times(all, &JobStates::checks, Checks::AllFail);
     all = times(all, &JobStates::room, Room::Lacking);
+    all = times(all, &JobStates::sites, Sites::Closed);
     all = times(all, &JobStates::release, Release::BadFiles);
     return times(all, &JobStates::run, Run::Stopped);
 }

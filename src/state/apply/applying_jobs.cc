@@ -9,6 +9,7 @@
 #include "state/commands/settings.h"
 #include "state/containers/row_of.h"
 #include "state/features.h"
+#include "state/queries/job_switches.h"
 
 #include <type_traits>
 #include <utility>
@@ -92,6 +93,10 @@ void remove_rows_about(Applying& a, const model::Job& job) {
     environment.variable.meta.path = model::environment_path(job.id);
     // Only a lock could prevent this, and no request can lock that path.
     static_cast<void>(commands::apply(a, environment));
+    commands::VariableApply maintenance{.op = commands::VariableOp::Delete};
+    maintenance.variable.meta.namespace_ = kMaintenanceNamespace;
+    maintenance.variable.meta.path = maintenance_path(ns, job.id);
+    static_cast<void>(commands::apply(a, maintenance));
     const TextKey key{ns, job.id, {}};
     erase(
         TableId::JobSummaries, t.job_summaries, t.job_summaries.slot_of<SummaryById>({ns, job.id})

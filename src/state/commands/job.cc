@@ -603,18 +603,26 @@ Result<void> apply(Applying& a, const PeriodicLaunchUpsert& command) {
     const bool follows = row.followed != Index{};
     const bool corrects = known != nullptr && !follows && is_in_far_future(known->launch, a.time()) &&
                           feature_level(a.tables()) >= kLevelOfCorrectedLaunches;
-    const bool is_done = known != nullptr && !corrects &&
+    const bool is_done = known != nullptr && !corrects && !command.sets_suspension &&
                          (follows ? known->followed >= row.followed : known->launch >= row.launch);
     if (is_done || find_job(a, row.namespace_, row.job_id) == nullptr) {
         return {};
     }
+    if (known != nullptr && !command.sets_suspension) {
+        row.suspended_until = known->suspended_until;
+    }
+    // The suspension may have begun after the launch was proposed.
+    const bool is_suspended = row.launch < row.suspended_until;
     // A job may be launched by both: neither makes the other miss its turn.
-    if (follows) {
+    if (command.sets_suspension) {
+        row.launch = known != nullptr ? known->launch : WallTime{};
+        row.followed = known != nullptr ? known->followed : Index{};
+    } else if (follows) {
         row.launch = known != nullptr ? known->launch : WallTime{};
     } else if (known != nullptr) {
         row.followed = known->followed;
     }
-    if (command.registration) {
+    if (command.registration && !is_suspended) {
         NL_TRY_VOID(apply(a, *command.registration));
     }
     a.stamp(row, slot == kNoSlot ? nullptr : table.at(slot));

@@ -163,7 +163,10 @@ struct PeriodicLaunchUpsert {
     static constexpr CommandType kType = CommandType::PeriodicLaunchUpsert;
     PeriodicLaunch launch{};
     Box<JobRegister> registration{};
-    NL_FIELDS(PeriodicLaunchUpsert, (1, launch), (2, registration))
+    /// The command launches nothing, and only sets PeriodicLaunch::suspended_until. Requires
+    /// has_job_switches() (state/features.h).
+    bool sets_suspension{};
+    NL_FIELDS(PeriodicLaunchUpsert, (1, launch), (2, registration), (3, sets_suspension))
 };
 
 Result<void> apply(Applying& a, const JobRegister& command);

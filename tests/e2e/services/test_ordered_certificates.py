@@ -182,6 +182,23 @@ def test_renewal_when_it_is_due_and_by_hand(fleet):
     assert pebble.log().count("is a replacement of") == 2
 
 
+def test_a_stopped_site_in_maintenance_is_closed_on_all_nodes_and_renews(fleet):
+    site, pebble, _ = fleet
+    name, trust, job = "closed.example.org", pebble.trust(), "closedxexamplexorg"
+    first = with_certificate(site, pebble, name)
+    site.agent.cli("maintenance", "on", job)
+    site.agent.cli("job", "stop", job)
+    until("the job's end", lambda: not site.agent.api().get(f"/v1/job/{job}/services"))
+    pebble.suggest_renewal(ssl.DER_cert_to_PEM_cert(first), "2020-01-01T00:00:00Z", "2020-01-02T00:00:00Z")
+    site.command("renew", "-due")
+    site.served(name, trust, other_than=first)
+    for number in range(2):
+        connection = site.connect(name, trust, number)
+        connection.request("GET", "/")
+        response = connection.getresponse()
+        assert response.status == 503 and b"Down for maintenance" in response.read()
+
+
 def test_a_name_that_leads_elsewhere_is_told_and_ordered_when_it_is_right(fleet):
     site, pebble, _ = fleet
     name, nobody = "late.example.org", own_addresses(1)[0]

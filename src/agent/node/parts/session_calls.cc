@@ -10,6 +10,19 @@
 #include <utility>
 
 namespace nl::agent {
+namespace {
+
+Result<void> check_remote_exec(const NodeSetup& setup) {
+    if (setup.options.config.disable_remote_exec.value_or(false)) {
+        return fail(
+            ErrorCode::PermissionDenied,
+            "Permission denied: remote exec is disabled on this node (client.disable_remote_exec)"
+        );
+    }
+    return {};
+}
+
+}  // namespace
 
 void SessionCalls::open() {
     const auto on_item = [this](std::uint64_t call, Bytes item) {
@@ -43,13 +56,7 @@ void SessionCalls::open() {
                     const client::ExecSpec& spec,
                     client::ExecHandlers handlers
                 ) -> Result<std::unique_ptr<client::ExecProcess>> {
-            if (needs_.setup->options.config.disable_remote_exec.value_or(false)) {
-                return fail(
-                    ErrorCode::PermissionDenied,
-                    "Permission denied: remote exec is disabled on this node "
-                    "(client.disable_remote_exec)"
-                );
-            }
+            NL_TRY_VOID(check_remote_exec(*needs_.setup));
             return needs_.programs->exec(alloc, task, spec, std::move(handlers));
         },
         .wall = [] { return io::wall_now(); },
@@ -62,7 +69,12 @@ void SessionCalls::open() {
         .find_kept = [this](const protocol::CallRequest& asked
                      ) { return needs_.storage->logs().find(asked); },
         .listening = std::bind_front(&TaskUsage::listening, needs_.usage),
-        .recorded_usage = std::bind_front(&UsageRecorder::query, needs_.history)
+        .recorded_usage = std::bind_front(&UsageRecorder::query, needs_.history),
+        .open_stream = [this](const protocol::CallRequest& request, client::ExecHandlers handlers)
+            -> Result<std::unique_ptr<client::ExecProcess>> {
+            NL_TRY_VOID(check_remote_exec(*needs_.setup));
+            return needs_.programs->open_stream(request, std::move(handlers));
+        }
     });
 }
 

@@ -1,9 +1,15 @@
 #include "agent/node/parts/task_programs.h"
 
+#include "base/strings.h"
+#include "drivers/files/copy_program.h"
+#include "drivers/network/task_ports.h"
+#include "drivers/processes/socket_relay.h"
 #include "io/clock.h"
+#include "protocol/port_calls.h"
 
 #include <algorithm>
 #include <atomic>
+#include <filesystem>
 #include <utility>
 
 namespace nl::agent {
@@ -138,6 +144,13 @@ Result<std::unique_ptr<client::ExecProcess>> TaskPrograms::exec(
     const client::ExecSpec& spec,
     client::ExecHandlers handlers
 ) const {
+    NL_TRY(const RunningTask running, find_running(alloc, task));
+    return running.driver->exec(running.id, spec, std::move(handlers));
+}
+
+Result<TaskPrograms::RunningTask> TaskPrograms::find_running(
+    const Uuid& alloc, const std::string& task
+) const {
     // After an agent restart, a running task is unknown until its driver has reattached to it.
     constexpr Duration kRecoveryTimeout = seconds(10);
     tasks_->await_recovery(alloc, kRecoveryTimeout);
@@ -157,7 +170,64 @@ Result<std::unique_ptr<client::ExecProcess>> TaskPrograms::exec(
     if (found == nullptr) {
         return fail(ErrorCode::NotFound, "driver \"{}\" is not available on this node", driver);
     }
-    return found->exec(*id, spec, std::move(handlers));
+    return RunningTask{*id, found};
+}
+
+std::vector<client::TaskProcess> TaskPrograms::processes_of(const Uuid& alloc) const {
+    std::vector<client::TaskProcess> out;
+    for (const auto& [id, name] : tasks_->of(alloc).running) {
+        client::Driver* driver = drivers_->registry().find(name);
+        const auto process = driver == nullptr ? client::TaskProcess{} : driver->task_process(id);
+        if (process && process->pid > 0) {
+            out.push_back(*process);
+        }
+    }
+    return out;
+}
+
+Result<std::unique_ptr<client::ExecProcess>> TaskPrograms::open_stream(
+    const protocol::CallRequest& request, client::ExecHandlers handlers
+) const {
+    const auto running = find_running(request.alloc_id, request.task);
+    const auto process =
+        running ? running->driver->task_process(running->id) : std::unexpected(running.error());
+    if (!process && process.error().code != ErrorCode::NotFound) {
+        return std::unexpected(process.error());
+    }
+    if (!process || process->pid <= 0) {
+        return fail(ErrorCode::Unavailable, "task \"{}\" has no running process", request.task);
+    }
+    if (request.method == protocol::kPortForward) {
+        const drivers::TaskPort port{
+            .alloc = request.alloc_id,
+            .pid = process->pid,
+            .tasks = [&] { return processes_of(request.alloc_id); },
+            .port = static_cast<std::uint16_t>(request.offset)
+        };
+        if (!request.follow) {
+            NL_TRY_VOID(drivers::check_task_port(port));
+            return nullptr;
+        }
+        NL_TRY(io::UniqueFd socket, drivers::connect_to_task_port(port));
+        return drivers::relay_connection(std::move(socket), std::move(handlers));
+    }
+    std::vector<std::string> command{"nomad-lite", drivers::kCopyProcess, "0"};
+    command.insert(command.end(), request.command.begin(), request.command.end());
+    if (process->is_container) {
+        // The image lacks this program, so it starts outside, and enters the container itself.
+        command[2] = std::to_string(process->pid);
+        return drivers::relay_own_program(command, std::move(handlers));
+    }
+    // Only the driver knows the rights of such a task, whose process may be a setuid program.
+    std::error_code ignored;
+    command[0] = strings::replace_all(
+        std::filesystem::read_symlink("/proc/self/exe", ignored).string(), " (deleted)", ""
+    );
+    auto program = running->driver->exec(running->id, {.command = command}, std::move(handlers));
+    if (!program && program.error().code == ErrorCode::Unimplemented) {
+        return fail(ErrorCode::InvalidArgument, "the task's driver cannot copy files");
+    }
+    return program;
 }
 
 }  // namespace nl::agent

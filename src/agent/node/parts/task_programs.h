@@ -35,8 +35,20 @@ public:
         const client::ExecSpec& spec,
         client::ExecHandlers handlers
     ) const;
+    /// As exec(), for protocol::kPortForward and kCopyFiles.
+    Result<std::unique_ptr<client::ExecProcess>> open_stream(
+        const protocol::CallRequest& request, client::ExecHandlers handlers
+    ) const;
 
 private:
+    struct RunningTask {
+        client::TaskId id;
+        client::Driver* driver;
+    };
+    /// Errors: NotFound.
+    Result<RunningTask> find_running(const Uuid& alloc, const std::string& task) const;
+    std::vector<client::TaskProcess> processes_of(const Uuid& alloc) const;
+
     using ProgramDone = std::function<void(Result<std::int64_t> code, std::string said)>;
     using StartProgram =
         std::function<Result<std::unique_ptr<client::ExecProcess>>(client::ExecHandlers)>;
