@@ -7,6 +7,7 @@
 #include "drivers/network/firewall.h"
 #include "drivers/processes/cgroup_controllers.h"
 #include "io/files.h"
+#include "io/mount_table.h"
 #include "io/netlink.h"
 #include "io/program_lookup.h"
 #include "supervisor/launch.h"
@@ -266,8 +267,12 @@ MachineProblems check_disks(const MachineCheckOptions& options, bool was_full) {
 
 MachineProblems check_volume_disks(const MachineCheckOptions& options) {
     std::vector<std::string> full;
+    const std::vector<io::MountEntry> mounts = io::read_mount_table();
     for (const std::string& directory : options.volume_directories) {
-        if (level_of_other_disk(options, directory) == DiskLevel::Full) {
+        // A file server may have been mounted since the start, and a dead one would block.
+        const io::MountEntry* mount = io::mount_of_path(mounts, directory);
+        if ((mount == nullptr || !mount->has_server()) &&
+            level_of_other_disk(options, directory) == DiskLevel::Full) {
             full.push_back(directory);
         }
     }
