@@ -193,16 +193,16 @@ TEST_F(GroupRestart, ASecondRestartBeginsAtOnceAndBothAwaitTheCheck) {
     EXPECT_EQ(w.call_ends[0].message + w.call_ends[1].message, "");
 }
 
-TEST_F(GroupRestart, AShortHealthyDeadlineDoesNotShortenASecondRestart) {
+TEST_F(GroupRestart, TheHealthyDeadlineEndsASecondRestartToo) {
     job->task_groups[0].update.ensure().healthy_deadline = seconds(10);
     const Uuid id = start(true);
     w.call({.method = protocol::CallMethod::Restart, .alloc_id = id});
     w.advance(seconds(2));
     w.probe_ends(false);
     w.call({.method = protocol::CallMethod::Restart, .alloc_id = id});
-    w.advance(kRestartStartLimit - minutes(1));
+    w.advance(seconds(9));
     EXPECT_TRUE(w.call_ends.empty());
-    w.advance(minutes(2));
+    w.advance(minutes(1));
     EXPECT_EQ(w.call_ends.size(), 2U);
 }
 
