@@ -7,6 +7,7 @@
 #include "api/jobs/access_logs.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "model/log_position.h"
 #include "model/runs/submitter.h"
 #include "protocol/node_calls.h"
 #include "state/queries/trusted_nodes.h"
@@ -33,6 +34,9 @@ constexpr std::size_t kJobLogStreamsQueuedMax = 100'000;
 /// The intervals for polling a followed job for new tasks, and for heartbeats on an idle stream.
 constexpr Duration kJobLogsPollInterval = seconds(1);
 constexpr Duration kJobLogsHeartbeat = seconds(10);
+/// How long a followed stream is opened again after it has failed, as when its node's agent
+/// restarts.
+constexpr Duration kJobLogsResumeFor = minutes(5);
 
 struct JobLogsQuery {
     std::string namespace_;
@@ -60,6 +64,13 @@ struct TaskOutput {
     /// Set only for garbage-collected allocations.
     std::string group{};
     std::size_t group_tasks = 0;
+    model::LogPosition position{};
+    /// Set from a failure until the stream works again.
+    std::optional<Instant> failed_at{};
+    /// True if its task started after the request, so all of its output is wanted.
+    bool is_later{};
+    /// Its node has reported the allocation's end, so it is back, and another failure would last.
+    bool is_last_attempt{};
 
     auto key() const { return std::tie(alloc, task, type); }
 };
@@ -165,7 +176,9 @@ public:
             log_nodes_pending_ -= log_nodes_pending_ > 0 ? 1 : 0;
         } else if (ended != nullptr) {
             --open_;
-            if (!ended->result) {
+            const bool is_reported = outputs_[ended->call].failed_at.has_value();
+            const bool resumes = !ended->result && plan_resumption(ended->call, context);
+            if (!ended->result && !(resumes && is_reported)) {
                 step.bytes = line(
                     ended->call,
                     fmt::format(",\"Error\":{}", json_quote(ended->result.error().message))
@@ -173,9 +186,13 @@ public:
             }
         } else if (std::holds_alternative<Opened>(input)) {
             log_nodes_deadline_ = context.now + kRetainedLogsTimeout;
+            opened_at_ = context.wall;
             step.bytes = is_known(context) ? "{}\n" : "";
         }
         open_queued_streams();
+        if (std::holds_alternative<Tick>(input) || context.now >= resume_at_) {
+            resume_streams(context);
+        }
         // Also check before closing the stream, because a short task can run between two polls.
         if (query_.follow && (open_ == 0 || std::holds_alternative<Tick>(input))) {
             follow_new_tasks(context);
@@ -188,8 +205,8 @@ public:
         if (context.now >= log_nodes_deadline_) {
             log_nodes_pending_ = 0;
         }
-        step.end =
-            open_ == 0 && log_nodes_pending_ == 0 && (!query_.follow || !may_write_more(context));
+        step.end = open_ == 0 && log_nodes_pending_ == 0 && interrupted_.empty() &&
+                   (!query_.follow || !may_write_more(context));
         if (step.end && step.bytes.empty() && !has_written_ && !is_known(context)) {
             step.instead = text_response(404, "job not found");
             return step;
@@ -213,6 +230,41 @@ private:
             call.request.follow = false;
             ++open_;
             (*begin_more_)(std::move(call));
+        }
+    }
+
+    /// Returns false if the failed stream is not opened again.
+    bool plan_resumption(std::size_t call, const Context& context) {
+        TaskOutput& output = outputs_[call];
+        const auto alloc = context.state.alloc(output.alloc);
+        const model::Node* node = context.state.node(output.node);
+        const bool is_expected_back =
+            alloc && node != nullptr && node->status != model::NodeStatus::Down &&
+            (output.failed_at ? context.now - *output.failed_at < kJobLogsResumeFor
+                              : !alloc->client_terminal());
+        if (!query_.follow || !is_expected_back || output.is_last_attempt) {
+            return false;
+        }
+        output.failed_at = output.failed_at.value_or(context.now);
+        resume_at_ = std::min(resume_at_, context.now + kJobLogsPollInterval);
+        interrupted_.push_back(call);
+        return true;
+    }
+
+    void resume_streams(const Context& context) {
+        resume_at_ = Instant::max();
+        for (const std::size_t call : std::exchange(interrupted_, {})) {
+            TaskOutput output = outputs_[call];
+            output.position.expect_replay();
+            const auto alloc = context.state.alloc(output.alloc);
+            output.is_last_attempt = !alloc || alloc->client_terminal();
+            JobLogsQuery again = output.position.is_known() || output.is_later ? later_ : query_;
+            if (again.tail_lines == 0) {
+                again.tail_lines.reset();
+                again.since = opened_at_;
+            }
+            ++open_;
+            (*begin_more_)(call_for(outputs_.emplace_back(std::move(output)), again));
         }
     }
 
@@ -283,12 +335,20 @@ private:
     }
 
     void take(const Item& item, StreamStep& step) {
-        const auto frame = decode<protocol::FileFrame>(item.bytes);
+        auto frame = decode<protocol::FileFrame>(item.bytes);
         if (!frame) {
             step.cut = true;
             step.end = true;
             return;
         }
+        TaskOutput& output = outputs_[item.call];
+        output.failed_at.reset();
+        const std::size_t repeated =
+            output.position.advance(frame->file, frame->offset, frame->data.size());
+        if (repeated > 0 && repeated == frame->data.size()) {
+            return;
+        }
+        frame->data.erase(0, repeated);
         std::string rest;
         if (!frame->data.empty()) {
             rest += fmt::format(",\"Data\":\"{}\"", base64_encode(frame->data));
@@ -323,6 +383,7 @@ private:
                 continue;
             }
             const NodeSource call = call_for(output, later_);
+            output.is_later = true;
             outputs_.push_back(std::move(output));
             ++open_;
             (*begin_more_)(call);
@@ -334,6 +395,10 @@ private:
     /// Indexed by call number.
     std::vector<TaskOutput> outputs_;
     std::deque<TaskOutput> queued_;
+    /// The calls whose streams are to be opened again, and when at the latest.
+    std::vector<std::size_t> interrupted_;
+    Instant resume_at_ = Instant::max();
+    WallTime opened_at_;
     /// Nodes with retained logs. Their call numbers follow those of the initial outputs.
     std::vector<Uuid> log_nodes_;
     std::size_t first_log_node_;

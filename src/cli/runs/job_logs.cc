@@ -14,6 +14,7 @@
 #include "cli/usage/usage_errors.h"
 #include "model/answers/item_responses.h"
 #include "model/deleted_logs.h"
+#include "model/log_position.h"
 
 #include <algorithm>
 #include <charconv>
@@ -30,6 +31,9 @@ namespace {
 constexpr std::size_t kSortedLogBytesMax = 256U << 20;
 /// Longer lines are split.
 constexpr std::size_t kJobLogLineBytesMax = 16U << 20;
+
+/// How long -f tries to connect again. An upgrade or a reboot of the agent's machine fits in it.
+constexpr Duration kLogsReconnectFor = minutes(5);
 
 /// The longest input that is shown in place of an item's index.
 constexpr std::size_t kInputLabelMax = 60;
@@ -267,8 +271,14 @@ public:
                 error
             ));
         }
+        Bytes data = base64_decode(frame["Data"].text()).value_or("");
+        const std::size_t repeated =
+            partial.position.advance(frame["File"].text(), frame["Offset"].integer(), data.size());
+        if (repeated > 0 && repeated == data.size()) {
+            return;
+        }
+        data.erase(0, repeated);
         note_file(partial, frame["File"].text());
-        const Bytes data = base64_decode(frame["Data"].text()).value_or("");
         for (std::size_t at = 0, end = 0; at < data.size(); at = end + 1) {
             end = std::min(data.find('\n', at), data.size());
             if (partial.text.empty()) {
@@ -278,6 +288,13 @@ public:
             if (end < data.size() || partial.text.size() >= kJobLogLineBytesMax) {
                 complete(partial);
             }
+        }
+    }
+
+    /// Call before the logs are requested again.
+    void expect_replay() {
+        for (auto& entry : partial_) {
+            entry.second.position.expect_replay();
         }
     }
 
@@ -330,6 +347,7 @@ private:
         std::string text;
         /// The number of the stream's latest log file, or -1 before the first.
         std::int64_t file{-1};
+        model::LogPosition position{};
     };
 
     bool is_selected(const std::string& allocation, const std::string& task) {
@@ -350,7 +368,7 @@ private:
         if (number > stream.file + 1 && !starts_later) {
             with_gaps_.insert(stream.source);
         }
-        stream.file = number;
+        stream.file = std::max(stream.file, number);
     }
 
     void warn_once(const std::string& message) {
@@ -492,6 +510,55 @@ bool select_in_query(
     return service.is_whole_group || is_one_task;
 }
 
+/// Passes the frames to the printer. With -f, it connects again after a lost connection.
+Result<void> stream_job_logs(
+    const Context& context, Api& api, const std::string& job, Query query, JobLogPrinter& printer
+) {
+    const WallTime began = context.env().now();
+    bool is_established = false;
+    Result<void> done;
+    const WaitOptions options{.timeout = kLogsReconnectFor, .interval = seconds(1)};
+    for (Wait wait(context.env(), nullptr, options); wait.next_round();) {
+        std::string rest;
+        bool has_frames = false;
+        done = api.stream({"job", job, "logs"}, query, [&](std::string_view bytes) {
+            rest += bytes;
+            std::size_t at = 0;
+            for (std::size_t end = 0; (end = rest.find('\n', at)) != std::string::npos;
+                 at = end + 1) {
+                printer.add_frame(
+                    parse_json(std::string_view(rest).substr(at, end - at)).value_or(Value())
+                );
+                has_frames = true;
+            }
+            rest.erase(0, at);
+            return true;
+        });
+        const bool is_refused = !done && (done.error().code == ErrorCode::PermissionDenied ||
+                                          done.error().code == ErrorCode::NotFound);
+        if (done || is_refused || !context.on("f") || !(is_established || has_frames)) {
+            break;
+        }
+        if (!has_frames) {
+            continue;
+        }
+        context.ui().warn(fmt::format(
+            "The connection was lost. Trying again for up to {}.", to_string(kLogsReconnectFor)
+        ));
+        wait.extend();
+        printer.expect_replay();
+        // The last lines are others by now. A stream of which nothing was printed was empty, unless
+        // no lines were wanted.
+        std::erase_if(query, [](const auto& item) { return item.first == "lines"; });
+        if (!std::exchange(is_established, true) && context.flags().given("n") &&
+            context.flags().integer("n") == 0) {
+            std::erase_if(query, [](const auto& item) { return item.first == "since"; });
+            query.emplace_back("since", to_rfc3339(began));
+        }
+    }
+    return done;
+}
+
 Result<int> print_job_logs(Context& context, Api& api, std::vector<JobService> services) {
     const bool is_plain = context.on("raw") || context.flags().given("item");
     if (context.on("access") && !is_plain) {
@@ -541,24 +608,16 @@ Result<int> print_job_logs(Context& context, Api& api, std::vector<JobService> s
         order.positions.clear();
     }
     JobLogPrinter printer(context, names, services, std::move(order));
-    std::string rest;
-    const auto done =
-        api.stream({"job", found->id, "logs"}, std::move(query), [&](std::string_view bytes) {
-            rest += bytes;
-            std::size_t at = 0;
-            for (std::size_t end = 0; (end = rest.find('\n', at)) != std::string::npos;
-                 at = end + 1) {
-                printer.add_frame(
-                    parse_json(std::string_view(rest).substr(at, end - at)).value_or(Value())
-                );
-            }
-            rest.erase(0, at);
-            return true;
-        });
+    const auto done = stream_job_logs(context, api, found->id, std::move(query), printer);
     const bool is_readable = printer.finish();
     NL_TRY_VOID_OR(done, "Error reading logs");
     if (context.on("failed")) {
         NL_TRY_VOID_OR(names.status(), "Error finding the failed allocations");
+    }
+    const bool shows_errors = context.on("stderr") || !context.on("stdout");
+    const bool is_limited = context.flags().given("since") || context.flags().given("n");
+    if (context.on("failed") && shows_errors && !is_limited) {
+        NL_TRY_VOID_OR(print_error_files(context, api, found->id), "Error reading the job's items");
     }
     if (!services.empty()) {
         NL_TRY_VOID_OR(names.status(), "Error finding the services' allocations");

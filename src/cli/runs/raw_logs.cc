@@ -1,5 +1,6 @@
 #include "cli/runs/raw_logs.h"
 
+#include "base/strings.h"
 #include "cli/follow/log_relay.h"
 #include "cli/follow/task_log.h"
 #include "cli/output/one_line.h"
@@ -18,6 +19,8 @@ namespace {
 constexpr std::int64_t kMissingOutputsNamedMax = 10;
 constexpr std::size_t kRawInputWidth = 100;
 
+constexpr std::int64_t kErrorFileBytesMax = 1 << 20;
+
 class RawLogPrinter {
 public:
     RawLogPrinter(const Context& context, Api& api, const std::string& id, Doc job)
@@ -31,6 +34,30 @@ public:
           watcher_(context, api, id, [&context](const std::string& line) {
               context.env().err(line + "\n");
           }) {}
+
+    Result<void> print_error_files() {
+        NL_TRY(items_, watcher_.all());
+        std::set<std::string> printed;
+        for (const model::JobItem& item : items_.items) {
+            const bool has_failed = item.outcome == "failed" || item.outcome == "timed out" ||
+                                    item.outcome == "out of memory";
+            const std::string path =
+                item_file_path(submission_, file_of("stderr"), item, input_of(item));
+            std::string text;
+            const auto append = [&text](std::string_view bytes) { text += bytes; };
+            if (!has_failed || !printed.insert(path).second ||
+                !copy_item_file(submission_, path, {.bytes_max = kErrorFileBytesMax}, append) ||
+                text.empty()) {
+                continue;
+            }
+            const std::string source = context_.ui().cyan(path.substr(path.rfind('/') + 1));
+            for (const std::string_view line :
+                 strings::split(strings::trim_right(text, "\n"), "\n")) {
+                context_.line("{}  {}", source, line);
+            }
+        }
+        return {};
+    }
 
     /// `groups` is empty for all items.
     Result<int> run(const std::vector<std::string>& groups) {
@@ -304,6 +331,13 @@ private:
 };
 
 }  // namespace
+
+Result<void> print_error_files(const Context& context, Api& api, const std::string& id) {
+    NL_TRY(const Value job, api.find_if_allowed({"job", id}));
+    return job.is_null() || read_submission(job).stderr_file.empty()
+               ? Result<void>()
+               : RawLogPrinter(context, api, id, job).print_error_files();
+}
 
 Result<int> print_raw_logs(
     const Context& context, Api& api, const std::string& id, const std::vector<JobService>& services

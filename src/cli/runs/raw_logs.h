@@ -16,4 +16,8 @@ Result<int> print_raw_logs(
     const Context& context, Api& api, const std::string& id, const std::vector<JobService>& services
 );
 
+/// For `job logs -failed`: prints the end of each failed item's file of -stderr, if this user may
+/// read it. The logs only name that file.
+Result<void> print_error_files(const Context& context, Api& api, const std::string& id);
+
 }  // namespace nl::cli

@@ -581,6 +581,40 @@ TEST(HttpServer, WebSocketEchoesAndCloses) {
     EXPECT_EQ(sizes, (std::vector<std::size_t>{8, 8, 70'005}));
 }
 
+TEST(HttpServer, AWebSocketOutlastsAReaderThatPauses) {
+    constexpr std::size_t kMessages = 64;
+    ServerOptions options;
+    options.limits.write_timeout = milliseconds(100);
+    options.limits.stream_buffer_bytes_max = 2 * kMessages << 20;
+    const Rig rig(
+        [](request::Request, const Responding& responder) {
+            responder->upgrade(
+                {.on_message = [responder](const Bytes&) {},
+                 .on_close = [](std::uint16_t, std::string) {}}
+            );
+            for (std::size_t i = 0; i < kMessages; ++i) {
+                responder->send_text(std::string(1U << 18, 'x'));
+            }
+            responder->close(kClosePolicy, "done");
+        },
+        options
+    );
+    std::size_t received = 0;
+    const auto end = rig.client()->websocket(
+        {.target = "/ws"},
+        [&](BytesView) {
+            // The pause is what is tested. The server looks for expired connections once a second.
+            if (received++ == 0) {
+                std::this_thread::sleep_for(std::chrono::milliseconds(2500));
+            }
+            return true;
+        },
+        [](Bytes&) { return false; }
+    );
+    ASSERT_TRUE(end.has_value()) << end.error().message;
+    EXPECT_EQ(received, kMessages);
+}
+
 TEST(HttpServer, WebSocketPeerGoneIsTold) {
     Box1<std::uint16_t> closed;
     const Rig rig([&](request::Request, const Responding& responder) {

@@ -56,6 +56,7 @@ def test_a_retry_starts_the_output_again_and_appends_to_the_errors(lab):
     lab.sh("one", "echo of an earlier job | tee out > err")
     job = lab.detach("one", "-stdout out -stderr err 'echo >> n; wc -l < n; wc -l < n >&2; test -e repaired'")
     wait_for(lab, job, code=1)
+    assert "err  1\n" in lab.sh("one", f"nomad-lite job logs -failed {job}").stdout
     lab.sh("one", f"touch repaired; nomad-lite job submit -wait -resume {job}")
     assert [(lab.home / name).read_text() for name in ("out", "err")] == ["2\n", "1\n2\n"]
     lab.here("one", "-stdout both -stderr ./both 'echo 1; echo 2 >&2; echo 3'")
@@ -140,6 +141,7 @@ def test_raw_output_leaves_out_an_attempt_that_a_power_cut_ended(lab):
     lab.run("systemctl", "restart")
     until("the job to end", lambda: lab.sh("one", f"nomad-lite job logs -raw {job} > all", code=None).returncode == 0)
     assert (lab.home / "all").read_bytes() == bytes(11 << 20) + b"whole\n"
+    assert lab.get(f"/v1/job/{job}/items?namespace=user.one")["Items"][0]["Attempts"] == 2, "Slurm's Restarts come from this count"
 
 
 def test_following_shows_a_progress_bar_as_it_moves(lab):

@@ -615,7 +615,10 @@ void Connection::write_more() {
         }
     }
     write_active_ = true;
-    deadline_in(limits().write_timeout);
+    // The reader of a session may be a pager that waits for its user. TCP notices a dead peer.
+    constexpr std::int64_t kSessionTimeoutFactor = 1440;  // A day, by default.
+    const bool is_session = state_ == State::WebSocket;
+    deadline_in(limits().write_timeout * (is_session ? kSessionTimeoutFactor : 1));
     stream_->write_all(
         std::move(buffers),
         [self = shared_from_this(), bytes](ErrorCodeAsio ec, std::size_t) {
