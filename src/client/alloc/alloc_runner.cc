@@ -12,6 +12,7 @@
 #include "model/job/published_delay.h"
 #include "model/runs/steps.h"
 #include "model/runs/submission.h"
+#include "model/runs/time_limit_file.h"
 
 #include <algorithm>
 #include <utility>
@@ -173,6 +174,17 @@ void AllocRunner::update(RunnerContext& c, std::shared_ptr<const model::Allocati
     const bool new_deployment = alloc->deployment_id != alloc_->deployment_id;
     // The old job stays alive until every runner looks at the new one.
     const std::shared_ptr<const model::Allocation> before = std::exchange(alloc_, std::move(alloc));
+    if (model::runs_as_submitter(*group) && group->max_run_duration != group_->max_run_duration) {
+        const env::WriteTaskFile limit{
+            .alloc = alloc_->id,
+            .task = group->tasks.at(0).name,
+            .path = fmt::format("alloc/{}", model::kTimeLimitFile),
+            .content = std::to_string(group->max_run_duration.value_or(Duration{}).ms()),
+            .user = "",
+            .replace = true
+        };
+        c.out.files.push_back({c.tickets.issue(alloc_->id), limit});
+    }
     group_ = group;
     for (const auto& runner : tasks_) {
         for (const model::Task& task : group_->tasks) {

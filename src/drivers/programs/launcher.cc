@@ -1,5 +1,6 @@
 #include "drivers/programs/launcher.h"
 
+#include "drivers/processes/item_processes.h"
 #include "drivers/programs/device_filter.h"
 #include "drivers/programs/item_streams.h"
 #include "drivers/programs/launcher_settings.h"
@@ -21,6 +22,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <climits>
 #include <csignal>
@@ -40,6 +42,7 @@ constexpr int kExitNotFound = 127;
 constexpr int kScriptDescriptorMin = 211;
 /// The agent's timer starts a little earlier or later than this process's.
 constexpr std::chrono::milliseconds kTimeLimitTolerance{500};
+constexpr std::size_t kTimeLimitDigitsMax = 18;
 
 std::vector<std::uint64_t> parse_numbers(const char* text) {
     std::vector<std::uint64_t> out;
@@ -245,12 +248,45 @@ void tell_submitter(const std::string& text) {
     }
 }
 
+std::chrono::milliseconds initial_time_limit() {
+    return std::chrono::milliseconds(std::strtoll(setting(kTimeLimit), nullptr, 10));
+}
+
+std::chrono::milliseconds current_time_limit() {
+    const int fd = open(setting(kTimeLimitPath), O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return initial_time_limit();
+    }
+    std::array<char, kTimeLimitDigitsMax + 1> text{};
+    const bool has_text = read(fd, text.data(), kTimeLimitDigitsMax) > 0;
+    close(fd);
+    return has_text ? std::chrono::milliseconds(std::strtoll(text.data(), nullptr, 10))
+                    : initial_time_limit();
+}
+
+/// `planned` is the time of the warning under the initial limit.
+std::chrono::milliseconds time_of_warning(std::chrono::milliseconds planned) {
+    const std::chrono::milliseconds limit = current_time_limit();
+    return limit.count() > 0 ? limit - (initial_time_limit() - planned)
+                             : std::chrono::milliseconds::max();
+}
+
+/// The kernel also counts a kill in the command's cgroup if the machine or a parent cgroup was
+/// full.
+bool has_stayed_below_memory_limit() {
+    const std::string events = setting(kOomEvents);
+    const std::string cgroup = events.substr(0, events.rfind('/'));
+    return events.ends_with("/memory.events")
+               ? read_small_file(events).contains("\noom 0\n")
+               : read_small_file(cgroup + "/memory.failcnt") == "0\n";
+}
+
 /// The reader of a file would otherwise not see why it ends.
 void report_limit(const FamilyEnd& end) {
     if (!has_setting(kStdout) && !has_setting(kStderr)) {
         return;
     }
-    const std::chrono::milliseconds limit{std::strtoll(setting(kTimeLimit), nullptr, 10)};
+    const std::chrono::milliseconds limit = current_time_limit();
     if (end.is_out_of_memory) {
         tell_submitter("killed the command, because it ran out of memory");
     } else if (limit.count() > 0 && end.stopped_after.count() > 0 &&
@@ -349,13 +385,17 @@ int launch(char** command, long (*count_oom_kills)(const char* path)) {
     const FamilyRules rules{
         .grace_period = std::chrono::milliseconds(std::strtoll(setting(kGracePeriod), nullptr, 10)),
         .warning_signal = static_cast<int>(warning[0]),
-        .warning_after = std::chrono::milliseconds(warning[1]),
+        .warning_after = [&] { return time_of_warning(std::chrono::milliseconds(warning[1])); },
         .is_out_of_memory = [&] { return count_oom_kills(setting(kOomEvents)) > 0; },
         .is_abandoned = [&] { return session.is_abandoned(); }
     };
     const FamilyEnd end = supervise_family(child, rules);
     session.flush();
     record_fault(fault_pipe[0]);
+    if (end.is_out_of_memory && has_stayed_below_memory_limit()) {
+        tell_submitter("had no memory left, and killed the command below its own limit");
+        return W_EXITCODE(0, SIGKILL);
+    }
     if (end.is_out_of_memory) {
         mknod(setting(kOomMark), S_IFREG | S_IRUSR, 0);
     }

@@ -44,6 +44,8 @@ inline constexpr const char* kKilledMark = "NL_KILLED_MARK";
 inline constexpr const char* kCores = "NL_CORES";
 /// The time limit in milliseconds, or 0. The agent enforces it, and the launcher only names it.
 inline constexpr const char* kTimeLimit = "NL_TIME_LIMIT";
+/// The path of model::kTimeLimitFile, which overrides that limit once it exists.
+inline constexpr const char* kTimeLimitPath = "NL_TIME_LIMIT_PATH";
 /// A model::targeted_signal(), and after how many milliseconds to send it.
 inline constexpr const char* kWarning = "NL_WARNING";
 

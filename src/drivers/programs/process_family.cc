@@ -80,7 +80,7 @@ private:
 
     void warn_if_due() {
         if (rules_.warning_signal != 0 && !has_warned_ && !status_ &&
-            elapsed() >= rules_.warning_after) {
+            elapsed() >= rules_.warning_after()) {
             has_warned_ = true;
             send_targeted_signal(getpid(), rules_.warning_signal);
         }

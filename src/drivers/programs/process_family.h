@@ -12,9 +12,10 @@ namespace nl::launcher {
 
 struct FamilyRules {
     std::chrono::milliseconds grace_period{};
-    /// A model::targeted_signal() to send once, `warning_after` the start, or 0.
+    /// A model::targeted_signal() to send once, `warning_after` the start, or 0. That time may
+    /// change.
     int warning_signal{};
-    std::chrono::milliseconds warning_after{};
+    std::function<std::chrono::milliseconds()> warning_after{};
     /// All processes are killed as soon as it holds.
     std::function<bool()> is_out_of_memory{};
     /// Once it holds, the processes get SIGHUP and SIGTERM, and then the grace period.

@@ -6,6 +6,7 @@
 #include "drivers/programs/launcher.h"
 #include "io/files.h"
 #include "model/runs/submitter.h"
+#include "model/runs/time_limit_file.h"
 
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -90,6 +91,9 @@ void SubmitterLimits::apply(
     const std::vector<std::string>& hidden_gpus,
     supervisor::SpawnSpec& launcher
 ) const {
+    add_launcher_setting(
+        launcher, launcher::kTimeLimitPath, task.logs_dir + "/../" + model::kTimeLimitFile
+    );
     launcher.oom_score_adj = kItemOomScoreAdj;
     add_launcher_setting(launcher, launcher::kCores, fmt::format("{}", fmt::join(task.cores, " ")));
     // The supervisor ignores a failure to set this. On v1, no process could enter the cgroup then.

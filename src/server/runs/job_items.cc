@@ -276,6 +276,7 @@ void add_alloc_facts(const state::Snapshot& snapshot, JobItem& item) {
     if (!model::runs_as_submitter(alloc->group())) {
         return;
     }
+    item.attempts += std::max<std::int64_t>(state::count_command_starts(*alloc) - 1, 0);
     for (const auto& [name, task] : alloc->task_states()) {
         for (const model::TaskEvent& event : task.events) {
             item.signal = event.type == "Terminated" ? event.signal : item.signal;

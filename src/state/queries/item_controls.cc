@@ -7,20 +7,6 @@
 namespace nl::state {
 namespace {
 
-/// A node starts the command again after a reboot, in the same allocation. A start that a fault of
-/// the node has ended did not reach the command.
-std::int64_t count_command_starts(const AllocView& alloc) {
-    std::int64_t out = 0;
-    for (const auto& entry : alloc.task_states()) {
-        for (const model::TaskEvent& event : entry.second.events) {
-            const bool is_void =
-                event.type == "Terminated" && event.details.contains(model::kNodeFaultDetail);
-            out += (event.type == "Started" ? 1 : 0) - (is_void ? 1 : 0);
-        }
-    }
-    return std::max<std::int64_t>(out, 0);
-}
-
 /// An attempt that went back to the queue has no record and no successor, but it may have run
 /// before a reboot.
 std::int64_t count_requeued_starts(const Snapshot& snapshot, const AllocView& alloc) {
@@ -42,6 +28,18 @@ std::int64_t count_requeued_starts(const Snapshot& snapshot, const AllocView& al
 }
 
 }  // namespace
+
+std::int64_t count_command_starts(const AllocView& alloc) {
+    std::int64_t out = 0;
+    for (const auto& entry : alloc.task_states()) {
+        for (const model::TaskEvent& event : entry.second.events) {
+            const bool is_void =
+                event.type == "Terminated" && event.details.contains(model::kNodeFaultDetail);
+            out += (event.type == "Started" ? 1 : 0) - (is_void ? 1 : 0);
+        }
+    }
+    return std::max<std::int64_t>(out, 0);
+}
 
 std::int64_t count_earlier_attempts(const Snapshot& snapshot, const AllocView& alloc) {
     const model::Job& job = alloc.job();

@@ -14,6 +14,9 @@ inline bool is_item_cancelled(const model::RunStep* step, std::uint32_t index) {
     return step != nullptr && std::ranges::binary_search(step->cancelled, index);
 }
 
+/// Returns how often the allocation has started its command. A reboot starts it again.
+std::int64_t count_command_starts(const AllocView& alloc);
+
 /// Returns how often the allocation's item was started before it, in any version of its job.
 std::int64_t count_earlier_attempts(const Snapshot& snapshot, const AllocView& alloc);
 

@@ -89,6 +89,13 @@ def test_items_stay_inside_a_parent_cgroup_that_has_a_limit(tmp_path):
         agent = cluster.ready(client=f'cgroup_parent = "{name}.slice"\n')
         here(agent, "-wait", "-cpus", "0.5", "-stdout", "out", "cat /proc/self/cgroup", cwd=tmp_path)
         assert f"/{name}.slice/" in (tmp_path / "out").read_text() and ".items" not in (tmp_path / "out").read_text()
+        # To an item, a full parent cgroup is the same as a full machine.
+        limit.write_text("100M")
+        for swap in ("memory.swap.max", "memory.swappiness"):
+            if limit.with_name(swap).exists():
+                limit.with_name(swap).write_text("0")
+        said = submit(agent, "-here", "-wait", "-memory", "400M", "dd if=/dev/zero of=/dev/null bs=200M count=1", cwd=tmp_path).stderr
+        assert "below its own limit" in said and "higher limit" not in said, said
 
 
 def weight_of_items(cgroups):
