@@ -2,6 +2,7 @@
 
 #include "api/handling/access.h"
 #include "model/allocation/device_share.h"
+#include "model/eligibility_event.h"
 #include "model/node_mounts.h"
 #include "model/node_problems.h"
 #include "model/runs/steps.h"
@@ -108,12 +109,7 @@ void add_node_use(
 
 /// Only the latest change of the eligibility counts.
 void add_ineligible_reason(const model::Node& node, model::SubmitterNode& out) {
-    const model::NodeEvent* latest = nullptr;
-    for (const model::NodeEvent& event : node.events) {
-        const bool is_change =
-            event.message.starts_with("Node marked as") || event.subsystem == "Drain";
-        latest = is_change ? &event : latest;
-    }
+    const model::NodeEvent* latest = model::last_eligibility_event(node);
     if (!out.ineligible || latest == nullptr) {
         return;
     }
