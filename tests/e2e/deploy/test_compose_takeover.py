@@ -107,11 +107,12 @@ def test_services_keep_the_names_that_compose_gives_them(world, tmp_path):
     assert host.inside(containers(site, host, "dotted")["web"], "wget -qO- db.local:8080") == "db"
 
 
-def test_a_fixed_port_answers_on_the_main_address_and_says_so(world, tmp_path):
+def test_a_fixed_port_answers_on_the_main_address_and_on_localhost(world, tmp_path):
     _, host = world
     done = host.deploy(project(tmp_path / "proxied", api={"image": "local/app:1", "ports": ["3001:8080", "127.0.0.1:3002:8081"]}))
-    assert re.findall(r'write "(.*)" in ports', done.stderr) == ["127.0.0.1:3001:8080"]
-    assert host.machine.sh("curl -sm 5 --noproxy '*' http://10.9.0.1:3001/") == "app 1"
+    assert "main address" not in done.stderr
+    for address in ("10.9.0.1", "127.0.0.1"):
+        assert host.machine.sh(f"curl -sm 5 --noproxy '*' http://{address}:3001/") == "app 1"
 
 
 @long_test

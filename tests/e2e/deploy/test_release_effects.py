@@ -61,11 +61,14 @@ def test_a_scaled_service_keeps_its_instances_and_its_warning(world, tmp_path):
 
 
 @pytest.mark.parametrize("flags", [[], pytest.param(["-spread=false"], marks=long_test)])
-def test_a_fixed_port_answers_on_localhost_unless_that_is_taken(world, tmp_path, flags):
+def test_a_fixed_port_answers_on_localhost_unless_that_is_taken(world, tmp_path, flags, request):
     server, host = world
     port = 7100 + 10 * len(flags)
     (tmp_path / "index.html").write_text("a proxy")
-    host.run("busybox", "httpd", "-p", f"127.0.0.1:{port + 1}", "-h", tmp_path)
+    proxy = subprocess.Popen([*host.machine.before, "busybox", "httpd", "-f", "-p", f"127.0.0.1:{port + 1}", "-h", tmp_path])
+    request.addfinalizer(proxy.wait)
+    request.addfinalizer(proxy.kill)
+    until("the proxy to answer", lambda: fetch(host, port + 1) == "a proxy")
     project = compose(tmp_path / f"shop{port}", image="local/app:1", ports=[f"{port}:8080", f"{port + 1}:8080"], volumes=["/etc/hostname:/host:ro"])
     said = host.deploy(project, "-port", "0", *flags).stderr
     until("localhost to answer", lambda: fetch(host, port) == "app 1")
@@ -116,7 +119,7 @@ def test_the_api_does_not_return_to_an_image_that_is_gone(world, tmp_path):
 
 def test_a_new_database_names_its_debian_release(world, tmp_path):
     server, host = world
-    # The image is no database, so the deployment fails after it has written the job file.
+    # The image is not a database, so the deployment fails after it has written the job file.
     host.make_image("postgres:17-trixie", "trixie", 'CMD ["no-such-program"]')
     host.docker("tag", "postgres:17-trixie", "postgres:17")
     (project := tmp_path / "blog").mkdir()
