@@ -57,9 +57,20 @@ constexpr std::string_view kUrl =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 std::string encode64(BytesView data, std::string_view alphabet, bool pad) {
-    std::string out;
-    out.reserve((data.size() + 2) / 3 * 4);
-    for (std::size_t i = 0; i < data.size(); i += 3) {
+    // Forwarded ports pass through here, so whole groups get a loop without branches.
+    const std::size_t whole = data.size() - data.size() % 3;
+    std::string out(whole / 3 * 4, '\0');
+    char* next = out.data();
+    const char* const digits = alphabet.data();
+    for (const char *at = data.data(), *end = at + whole; at != end; at += 3) {
+        const auto byte = [at](int k) { return std::uint32_t{static_cast<std::uint8_t>(at[k])}; };
+        const std::uint32_t word = byte(0) << 16 | byte(1) << 8 | byte(2);
+        *next++ = digits[word >> 18];
+        *next++ = digits[word >> 12 & 0x3f];
+        *next++ = digits[word >> 6 & 0x3f];
+        *next++ = digits[word & 0x3f];
+    }
+    if (const std::size_t i = whole; i < data.size()) {
         const std::size_t n = std::min<std::size_t>(3, data.size() - i);
         std::uint32_t word = 0;
         for (std::size_t k = 0; k < 3; ++k) {
