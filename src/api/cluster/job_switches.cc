@@ -13,6 +13,8 @@
 #include "state/features.h"
 #include "wire/value_json.h"
 
+#include <set>
+
 namespace nl::api {
 namespace {
 

@@ -193,7 +193,8 @@ void add_job_switch_commands(Registry& registry) {
         .example("maintenance off shop");
     add("job periodic suspend", "Suspend a job's schedule", run_suspend_schedule)
         .help(
-            "No run starts by the schedule or after another job, and none is made up for later. "
+            "Skips the runs that the schedule or another job would start, without making up for "
+            "them. "
             "`job periodic force` still starts one. The suspension lasts through new versions of "
             "the job. The job defaults to this directory's project."
         )

@@ -42,7 +42,7 @@ int parent_of_process(int pid) {
 /// Commands of `exec`, and daemons, are in a task's cgroup without descending from its process.
 class AllocationProcesses {
 public:
-    explicit AllocationProcesses(const TaskPort& target) : alloc_(target.alloc.str()) {
+    explicit AllocationProcesses(const ForwardTarget& target) : alloc_(target.alloc.str()) {
         for (const client::TaskProcess& task : target.tasks()) {
             roots_.insert(task.pid);
             const std::string own = cgroups_of_process(task.pid);
@@ -112,7 +112,7 @@ struct PortListeners {
     }
 };
 
-Result<std::vector<io::TcpSocket>> listeners_on(const TaskPort& target) {
+Result<std::vector<io::TcpSocket>> listeners_on(const ForwardTarget& target) {
     auto sockets = io::read_tcp_sockets(fmt::format("/proc/{}", target.pid));
     if (!sockets) {
         return fail(ErrorCode::Unavailable, "the task is not running");
@@ -124,13 +124,13 @@ Result<std::vector<io::TcpSocket>> listeners_on(const TaskPort& target) {
 }
 
 /// The words do not reveal whether something else listens there.
-std::unexpected<Error> nothing_listens(const TaskPort& target) {
+std::unexpected<Error> nothing_listens(const ForwardTarget& target) {
     return fail(
         ErrorCode::Unavailable, "no process of the allocation listens on port {}", target.port
     );
 }
 
-Result<PortListeners> find_port_listeners(const TaskPort& target) {
+Result<PortListeners> find_port_listeners(const ForwardTarget& target) {
     PortListeners out;
     NL_TRY(out.all, listeners_on(target));
     const std::string path = fmt::format("/proc/{}/ns/net", target.pid);
@@ -220,12 +220,12 @@ std::vector<io::IpBytes> owned_addresses(
     return candidates;
 }
 
-Result<void> check_task_port(const TaskPort& target) {
+Result<void> check_task_port(const ForwardTarget& target) {
     NL_TRY_VOID(find_port_listeners(target));
     return {};
 }
 
-Result<io::UniqueFd> connect_to_task_port(const TaskPort& target) {
+Result<io::UniqueFd> connect_to_task_port(const ForwardTarget& target) {
     NL_TRY(PortListeners listeners, find_port_listeners(target));
     Result<io::UniqueFd> socket = nothing_listens(target);
     for (const io::IpBytes& address : listeners.addresses()) {

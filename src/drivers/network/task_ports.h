@@ -10,7 +10,7 @@
 
 namespace nl::drivers {
 
-struct TaskPort {
+struct ForwardTarget {
     Uuid alloc{};
     /// The process whose network has the port.
     int pid{};
@@ -28,7 +28,7 @@ std::vector<io::IpBytes> owned_addresses(
 
 /// On the node's own network, only a socket that a process of the allocation has open counts. Both
 /// functions block. Errors: Unavailable if nothing listens, PermissionDenied.
-Result<void> check_task_port(const TaskPort& target);
-Result<io::UniqueFd> connect_to_task_port(const TaskPort& target);
+Result<void> check_task_port(const ForwardTarget& target);
+Result<io::UniqueFd> connect_to_task_port(const ForwardTarget& target);
 
 }  // namespace nl::drivers

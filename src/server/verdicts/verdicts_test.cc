@@ -66,7 +66,7 @@ std::set<const StatusRule*> rulings_of_all_states() {
 }
 
 TEST(VerdictTable, EveryCombinationOfStatesHasAVerdictAndEveryRowIsOne) {
-    EXPECT_EQ(all_job_states().size(), 190'080U);
+    EXPECT_EQ(all_job_states().size(), 380'160U);
     const std::set<const StatusRule*> used = rulings_of_all_states();
     ASSERT_FALSE(used.contains(nullptr));
     EXPECT_EQ(used.size(), status_rule_count());
@@ -102,7 +102,8 @@ TEST(VerdictTable, NoHarmGoesUntold) {
         ASSERT_NE(status_rule, nullptr);
         ASSERT_TRUE(!works || is_harmed == !status_rule->help.empty())
             << name_of(status_rule->cause);
-        ASSERT_TRUE(s.life != Life::Stopped || status_rule->word == Word::Stopped)
+        const Word stopped = s.sites == Sites::Closed ? Word::Maintenance : Word::Stopped;
+        ASSERT_TRUE(s.life != Life::Stopped || status_rule->word == stopped)
             << name_of(status_rule->cause);
     }
 }

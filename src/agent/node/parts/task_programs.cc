@@ -198,7 +198,7 @@ Result<std::unique_ptr<client::ExecProcess>> TaskPrograms::open_stream(
         return fail(ErrorCode::Unavailable, "task \"{}\" has no running process", request.task);
     }
     if (request.method == protocol::kPortForward) {
-        const drivers::TaskPort port{
+        const drivers::ForwardTarget port{
             .alloc = request.alloc_id,
             .pid = process->pid,
             .tasks = [&] { return processes_of(request.alloc_id); },
