@@ -12,6 +12,7 @@ RUN_BY = {
     "test_manual_slurm.py": ["slurm.md"],
     "test_first_month.py": ["operating.md", "recovery.md", "lost-servers.md", "ca-rotation.md"],
     "test_manual_containers.py": ["compose.md", "compose-rules.md", "containers.md", "deploy.md", "deploy-data.md", "environments.md", "images.md"],
+    "test_manual_upkeep.py": ["reach-inside.md", "maintenance.md", "changing-applications.md", "outside-networks.md", "running-jobs.md"],
     "test_manual_certificates.py": ["certificates.md"],
     "test_manual_volumes.py": ["csi-volumes.md", "backups.md", "restore.md", "restore-rules.md"],
 }

@@ -162,6 +162,7 @@ ELSEWHERE = {
     "volume backup -test": "tests/e2e/volumes/test_postgres_recovery.py",
     "volume restore -time": "tests/e2e/volumes/test_postgres_recovery.py",
     "deploy -local-image shop-image": "tests/e2e/deploy/test_deploy_containers.py",
+    "deploy -image registry.example.org/team/app:$COMMIT": "tests/e2e/deploy/test_deploy_containers.py",
     "deploy -spread": "tests/e2e/services/test_private_network_docker.py",
     "uninstall -purge": "tests/e2e/agent/test_install.py",
     "job import compose -spread": "tests/e2e/services/test_private_network_docker.py",
