@@ -316,3 +316,12 @@ def test_example(place):
     alloc = agent.api().wait_allocs(example["ID"], lambda a: a and a[0]["ClientStatus"] in ("complete", "failed") and a[0], 60)
     assert output(agent, alloc["ID"]) == "in a container of containerd\n"
     purge(agent, example["ID"])
+
+
+def test_files_are_copied_into_a_container(place, tmp_path):
+    _, agent = place
+    running(agent, run(agent, job("copied", DRIVER, config("sleep 1000"), "service", KillSignal="SIGKILL")))
+    (tmp_path / "note").write_text("copied")
+    agent.cli("cp", str(tmp_path / "note"), "copied:/")
+    assert agent.cli("exec", "-T", "copied", "cat", "/note", input="").stdout == "copied"
+    agent.cli("job", "stop", "-purge", "copied")
