@@ -84,7 +84,8 @@ void MountWatch::read_table() {
     configured_ = configured_mount_points();
     std::erase_if(probes_, [this](const auto& entry) {
         return std::ranges::none_of(table_, [&](const io::MountEntry& mount) {
-            return mount.id == entry.first && mount.point == entry.second.point;
+            return mount.id == entry.first && mount.point == entry.second.point &&
+                   mount.has_server();
         });
     });
 }

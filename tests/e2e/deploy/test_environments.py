@@ -9,10 +9,12 @@ import re
 import shutil
 import subprocess
 
+import official_images
 import pytest
 from compose_site import docker_site
 from deploy_support import commit, edit, git, write
 from harness import BINARY, until
+from private_network import long_test
 
 PASSWORD = '        basic_auth = ["ann:$2y$05$A.VU./IpSepNR3YUCnEl3ejeywugjZ0OARKgZfZbbUVF7JSuIjvZm"]\n'
 WEB = {"image": "local/app:${TAG}", "ports": ["8080:8080"], "env_file": ".env"}
@@ -245,6 +247,32 @@ def test_a_preview_keeps_its_env_file(project, is_edited):
         return project.api(f"/v1/var/nomad/jobs/{project.job}-try")["Items"]["VALUE"]
     assert [value_of_preview("-env-file", "test.env"), value_of_preview(), value_of_preview()] == ["test"] * 3
     assert value_of_preview("-env-file", ".env") == "live"
+
+
+@long_test
+def test_a_dockerfile_with_postgresql_gets_a_staging_copy_with_a_password(project):
+    staging = ("deploy", "-environment", "staging")
+    dockerfile = "FROM local/app:1\nCOPY index.html /www/\nEXPOSE 8080\n"
+    project.host.docker("load", "-i", official_images.postgres())
+    project.write({"Dockerfile": dockerfile, "index.html": "first"})
+    project.run("deploy", "-with", "postgres")
+
+    def visit(*options, host=f"{project.job}--staging"):
+        return project.host.run("curl", "-s", "-w", " %{http_code}", "-H", f"Host: {host}.apps.test", *options, "localhost").stdout
+
+    # These are the guide's three steps.
+    project.run(*staging)
+    edit(project.file("--staging"), " publish {\n", " publish {\n" + PASSWORD)
+    project.run(*staging)
+    assert {project.job + "-postgres", project.job + "--staging-postgres"} <= set(project.jobs())
+    changes = [({}, ()), ({".env.staging": "ADDED=1\n"}, ()), ({"Dockerfile": dockerfile + "VOLUME /uploads\n"}, ()),
+               ({}, ("-health", "/index.html")), ({}, ("-release", "true"))]
+    for number, (files, flags) in enumerate(changes):
+        project.write(files | {"index.html": f"change {number}"})
+        project.run(*staging, *flags)
+        until("the change", lambda page=f"change {number} 200": visit("-u", "ann:sesame") == page)
+        assert visit().endswith(" 401")
+    assert visit(host=project.job) == "first 200"
 
 
 def test_a_preview_is_stopped_without_repeating_its_name(world, project, tmp_path):

@@ -32,10 +32,10 @@ options = "fd=%d,rootmode=40000,user_id=0,group_id=0,allow_other" % os.open("/de
 print(ctypes.CDLL(None).mount(b"server", b"{HOME}", b"fuse", 0, options.encode()), flush=True)
 sys.stdin.read()
 """
-# An item holds its card until the test lets it end. Like a real program, it fails if that card breaks.
+# An item holds its card until it gets one of the test's tokens. Like a real program, it fails if that card breaks.
 ITEM = f"""#!/bin/bash
 echo "$(hostname) $NVIDIA_VISIBLE_DEVICES" >> starts
-until [ -e "gate/$1" ]; do sleep 0.1; done
+until tokens=(gate/*); [ -e "$tokens" ] && rm "$tokens" 2> /dev/null; do sleep 0.2; done
 [ ! -e "{FAULTS}/lost${{NVIDIA_VISIBLE_DEVICES#GPU-}}" ] && [ ! -e {FAULTS}/mismatch ] && echo "$1" >> successes
 """
 REASONS = {"lost1": "GPU-1 gets no work", "mismatch": "driver does not work", "unhealthy": "The fan has stopped",
@@ -139,6 +139,7 @@ def test_a_dead_file_server_blocks_neither_the_agent_nor_other_work(pair):
         until("work elsewhere", lambda: second.here("two", "-node gpu2 -memory 100M hostname", code=None).stdout == "gpu2\n", 60)
         assert lines_of(first, f"squeue -h -j {waiting} -o %t") in (["PD"], ["R"])
     until("the waiting job", lambda: lines_of(first, f"sacct -nXP -j {waiting} -o State") == ["COMPLETED"], 120)
+    until("the end of the condition", lambda: conditions(first) == "[]")
 
 
 @long_test
@@ -174,10 +175,12 @@ def test_an_array_outlasts_faults_in_any_order(pair):
             forbidden = {"gpu2 GPU-1"} if fault == "lost1" else {"gpu2 GPU-1", "gpu2 GPU-2"}
             assert not forbidden & set(starts()[known:]), (seed, fault)
             known = len(starts())
-        until(f"the end of {fault}", lambda: conditions(first) == "[]", 60)
+        until(f"the end of {fault}", lambda text=REASONS[fault]: text not in conditions(first), 60)
+        assert conditions(first) == "[]"
         let_end(4)
         until("work on the repaired node", lambda since=known: "gpu2 GPU-1" in starts()[since:], 120)
     let_end(200)
-    if counts()["Failed"]:
+    if failures := counts()["Failed"]:
+        first.sh("one", f"touch $(seq -f gate/%g {failures})")
         first.sh("one", f"nomad-lite job submit -resume {job} -wait")
     assert sorted(map(int, (home / "successes").read_text().split())) == list(range(200)), seed
