@@ -111,7 +111,7 @@ public:
           connection_(stream_connection(context, api)),
           finder_(std::move(finder)) {}
 
-    /// Fails for what waiting cannot cure, such as a missing permission.
+    /// Fails for what waiting cannot fix, such as a missing permission.
     Result<void> check(const ForwardedPort& port) {
         NL_TRY(const RunningInstance instance, finder_.find());
         const StreamEnd end = run_task_stream(
