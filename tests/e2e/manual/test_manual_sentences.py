@@ -114,6 +114,7 @@ ELSEWHERE = {
     "job logs -failed": "tests/e2e/jobs/test_items.py",
     "job logs -raw": "tests/e2e/submitters/test_item_output.py",
     "job submit -after": "tests/e2e/submitters/test_item_output.py",
+    "install -join": "tests/e2e/cluster/test_invitations.py",
     "install -slurm": "tests/e2e/submitters/test_slurm.py",
     "nomad-lite slurm sbatch fit.sh": "tests/e2e/submitters/test_slurm.py",
     "nomad-lite job scale api 3": "tests/e2e/deploy/test_everyday_commands.py",

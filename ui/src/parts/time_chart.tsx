@@ -130,9 +130,7 @@ export default function TimeChart({ plot }: { plot: Plot }) {
     <figure class="time-chart" aria-label={`${plot.title} chart`}>
       <figcaption>
         <b>{plot.title}</b>
-        <span class="dim">
-          {step === undefined ? plot.summary : dayAndTime(plot.start + step * plot.step, zone)}
-        </span>
+        <span class="dim">{step === undefined ? plot.summary : dayAndTime(plot.start + step * plot.step, zone)}</span>
       </figcaption>
       <div class="time-chart-canvas" ref={box} style={{ height: `${HEIGHT}px` }} aria-hidden="true" />
       <ul class="time-chart-legend">
