@@ -89,6 +89,15 @@ def test_a_system_restart_ends_at_the_deadline_of_a_replacement_that_hangs(agent
     assert agent.cli("job", "restart", "-rolling", "daemon", check=False).returncode == 1
 
 
+def test_a_flag_skips_the_wait_after_the_first_batch(agent, tmp_path):
+    service = Service(agent, tmp_path, "hurried", 2)
+    # The command would outlast the harness's timeout if it waited this long.
+    service.job["TaskGroups"][0].update(Update={"MaxParallel": 0, "MinHealthyTime": 280 * S}, Migrate={"MinHealthyTime": 280 * S})
+    service.api.put("/v1/jobs", {"Job": service.job})
+    done = service.restart("-no-min-healthy-time")
+    assert done.returncode == 0 and (tmp_path / "trace").read_text().split()[2:] == ["down", "up", "down", "up"], done.stdout + done.stderr
+
+
 def test_a_failing_poststart_task_only_warns(agent):
     main = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sleep", "args": ["600"]}}
     smoke = {"Name": "smoke", "Driver": "raw_exec", "Lifecycle": {"Hook": "poststart"}, "Config": {"command": "/bin/false"}}
