@@ -23,6 +23,7 @@
     ROWS(queue_routes)            \
     ROWS(job_switch_routes)       \
     ROWS(output_routes)           \
+    ROWS(orphaned_output_routes)  \
     ROWS(job_write_routes)        \
     ROWS(job_status_routes)       \
     ROWS(job_run_routes)          \

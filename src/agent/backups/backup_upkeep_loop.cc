@@ -6,7 +6,7 @@
 #include "api/backups/backup_upkeep.h"
 #include "api/backups/store_identity.h"
 #include "api/handling/writing.h"
-#include "api/runs/orphaned_outputs.h"
+#include "api/cluster/orphaned_outputs.h"
 #include "io/clock.h"
 #include "io/log.h"
 

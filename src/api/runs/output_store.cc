@@ -1,6 +1,5 @@
 #include "api/runs/output_store.h"
 
-#include "api/runs/orphaned_outputs.h"
 #include "base/strings.h"
 #include "crypto/aws_signature.h"
 #include "crypto/hash.h"

@@ -72,6 +72,11 @@ protocol::OutputGrant grant_outputs(
     const OutputStoreConfig& store, std::string prefix, WallTime now
 );
 
+/// Like grant_outputs(), but the node may also delete under the prefix.
+protocol::OutputGrant grant_output_removal(
+    const OutputStoreConfig& store, std::string prefix, WallTime now
+);
+
 /// Authorizes a node's request to the store. Errors: PermissionDenied.
 Result<protocol::OutputPermit> permit_output(
     const OutputStoreConfig& store,

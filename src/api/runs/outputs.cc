@@ -7,7 +7,6 @@
 #include "api/handling/params.h"
 #include "api/handling/writing.h"
 #include "api/routes.h"
-#include "api/runs/orphaned_outputs.h"
 #include "api/runs/output_locations.h"
 #include "api/runs/output_store.h"
 #include "api/status.h"
@@ -494,16 +493,6 @@ constexpr Route kOutputRoutes[] = {
     {{kPut, "/v1/operator/store/test", Where::Leader, "operator:write", ""},
      "Test the S3 store that is in use.",
      test_store},
-    {{kGet, "/v1/operator/store/outputs", Where::Leader, "management", ""},
-     "List the stored outputs of jobs that are gone.",
-     get_orphaned_outputs},
-    {{kPut, "/v1/operator/store/outputs", Where::Leader, "management", ""},
-     "Set after how long those outputs expire.",
-     put_output_expiry,
-     {.body = "{ExpireAfter:integer}"}},
-    {{kDelete, "/v1/operator/store/outputs", Where::Leader, "management", "job run"},
-     "Delete the stored outputs of one such job.",
-     delete_orphaned_outputs},
 };
 
 }  // namespace

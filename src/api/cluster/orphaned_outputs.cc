@@ -1,10 +1,12 @@
-#include "api/runs/orphaned_outputs.h"
+#include "api/cluster/orphaned_outputs.h"
 
 #include "api/cluster/internal_record.h"
 #include "api/handling/body.h"
 #include "api/handling/params.h"
 #include "api/handling/writing.h"
+#include "api/routes.h"
 #include "api/runs/output_locations.h"
+#include "api/runs/output_store.h"
 #include "api/status.h"
 #include "base/value_access.h"
 #include "protocol/stored_jobs.h"
@@ -122,8 +124,6 @@ Outcome remove_orphaned_outputs(std::vector<OrphanedOutputs> all, const Context&
     );
 }
 
-}  // namespace
-
 Outcome get_orphaned_outputs(const Request&, const PathValues&, const Context& context) {
     NL_TRY(const Duration expiry, output_expiry(context));
     return find_orphaned_outputs(
@@ -186,6 +186,25 @@ Outcome put_output_expiry(const Request& request, const PathValues&, const Conte
          .then = [](const Context& now) -> Outcome { return write_empty(now.state.index()); }},
         context
     );
+}
+
+constexpr Route kOrphanedOutputRoutes[] = {
+    {{kGet, "/v1/operator/store/outputs", Where::Leader, "management", ""},
+     "List the stored outputs of jobs that are gone.",
+     get_orphaned_outputs},
+    {{kPut, "/v1/operator/store/outputs", Where::Leader, "management", ""},
+     "Set after how long those outputs expire.",
+     put_output_expiry,
+     {.body = "{ExpireAfter:integer}"}},
+    {{kDelete, "/v1/operator/store/outputs", Where::Leader, "management", "job run"},
+     "Delete the stored outputs of one such job.",
+     delete_orphaned_outputs},
+};
+
+}  // namespace
+
+std::span<const Route> orphaned_output_routes() {
+    return kOrphanedOutputRoutes;
 }
 
 Index output_expiry_index(const state::Snapshot& state) {
