@@ -5,8 +5,8 @@
 #include "api/backups/backup_scrubs.h"
 #include "api/backups/backup_upkeep.h"
 #include "api/backups/store_identity.h"
-#include "api/handling/writing.h"
 #include "api/cluster/orphaned_outputs.h"
+#include "api/handling/writing.h"
 #include "io/clock.h"
 #include "io/log.h"
 
