@@ -581,8 +581,15 @@ private:
     }
 
     void inspect_release() {
+        const bool may_have_failed = job_.version > 0 && seen_.states.kind == Kind::Service;
+        const auto* failed = may_have_failed ? failed_release(state_, job_, now_) : nullptr;
+        const bool still_matters = older_live_ > 0 || seen_.states.checks == Checks::AllFail;
+        const bool is_version_broken =
+            failed != nullptr && failed->job_version == job_.version && still_matters;
         for (const AllocView& alloc : live_) {
-            if (!is_deploying() && inspect_replacement(alloc)) {
+            // Another successor would fail as this allocation did, so the way back is the remedy.
+            const bool has_failed_first = is_version_broken && !alloc.healthy().value_or(true);
+            if (!is_deploying() && !has_failed_first && inspect_replacement(alloc)) {
                 return;
             }
             // A template change is not to blame if the allocation had already failed its
@@ -596,9 +603,6 @@ private:
                 return;
             }
         }
-        const bool may_have_failed = job_.version > 0 && seen_.states.kind == Kind::Service;
-        const auto* failed = may_have_failed ? failed_release(state_, job_, now_) : nullptr;
-        const bool still_matters = older_live_ > 0 || seen_.states.checks == Checks::AllFail;
         if (failed != nullptr && (failed->job_version != job_.version || still_matters)) {
             const bool went_back = failed->job_version != job_.version;
             seen_.states.release = went_back ? Release::RolledBack : Release::Failed;

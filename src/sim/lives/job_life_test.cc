@@ -172,7 +172,9 @@ TEST(JobLife, InstancesKeepTheirDataAndConverge) {
     EXPECT_GT(out.failed, 50U) << "replaced data reported";
     EXPECT_GT(out.promoted, 50U) << "planned stops checked";
     // Few histories need a remedy to converge.
-    const LifeOutcome remedied = run_instances(1016, kEverything);
+    LifeFaults faults = kEverything;
+    faults.full_nodes = faults.full_disks = true;
+    const LifeOutcome remedied = run_instances(1270041, faults);
     ASSERT_EQ(remedied.violation, "");
     EXPECT_GT(out.reverted + remedied.reverted, 0U) << "remedies applied";
 }
