@@ -61,8 +61,9 @@ def test_a_start_runs_the_released_image_or_fails_and_a_purge_frees_it(world, tm
     assert "no node has it any more" in refused and "`deploy`" in refused
     assert server.api("/v1/job/shop")["JobModifyIndex"] == stopped["JobModifyIndex"]
 
-    # The API does not check, so the node falls back to the tag, as it does for a reschedule.
-    server.api("/v1/jobs", "PUT", {"Job": stopped | {"Stop": False}})
+    # Only a start is checked. After an update, the node falls back to the tag, as it does for a reschedule.
+    for count in (0, 1):
+        server.api("/v1/jobs", "PUT", {"Job": stopped | {"Stop": False, "TaskGroups": [group | {"Count": count} for group in stopped["TaskGroups"]]}})
     until("the deployment", lambda: server.api("/v1/job/shop")["Stable"])
     assert page() == "unreleased" and server.api("/v1/job/shop/verdict")["Cause"] == "image-replaced"
     assert "`deploy`" in host.run(BINARY, "job", "scale", "shop", "web", "2", code=1).stderr

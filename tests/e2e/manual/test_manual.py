@@ -279,7 +279,7 @@ grep -q 'driver *= "exec"' <<< $file
     # test_first_month.py removes the machines.
     "docs/guides/operating.md": {"until": "Remove a machine"},
     "docs/guides/snapshots.md": {},
-    "docs/guides/full-disk.md": {},
+    "docs/guides/full-disk.md": {"until": "Move the data directory to another disk"},
     "docs/guides/lost-token.md": {},
     # The upgrade itself replaces the machine's real program, so only tests/e2e/upgrades runs it.
     "docs/guides/upgrading.md": {"since": "3. Check the result"},

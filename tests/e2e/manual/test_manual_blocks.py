@@ -36,6 +36,7 @@ NOT_HERE = [
     ("README.md", ["./run "], "they build the program, and run these tests", ".ci/run"),
     ("docs/tutorials/web-app.md", ['task "postgres"'], "part of a job, which needs docker", "tests/e2e/manual/test_manual_containers.py"),
     ("docs/guides/postgres-upgrade.md", ["nomad-lite "], "they need Docker and two versions of PostgreSQL", "tests/e2e/volumes/test_postgres_upgrade.py"),
+    ("docs/guides/full-disk.md", ["sudo systemctl stop"], "it needs systemd and mounts", "tests/package/check_year.py"),
     ("docs/reference/store.md", ["restic forget"], "it needs a bucket", "tests/e2e/volumes/test_bucket_backups.py"),
     ("docs/guides/patroni.md", ["for node in", "nomad-lite job stop"], "they need three machines and Patroni", "tests/e2e/volumes/test_patroni_example.py"),
 ]
