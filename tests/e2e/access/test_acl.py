@@ -309,6 +309,6 @@ def every_route_asks_who_it_is(agents):
                     continue
                 status = refused(lambda a=address, t=token, m=method, p=asked: TokenApi(a, t).call(m.upper(), p))
                 # Sessions begin with a handshake, which this request does not bring.
-                if status != 403 and not (status == 400 and ("/exec" in path or "/action" in path)):
+                if status != 403 and not (status == 400 and re.search("/(exec|action|port-forward|download|upload)$", path)):
                     wrong.append((agent.name, method, path, rule, name, status))
     assert not wrong, wrong
