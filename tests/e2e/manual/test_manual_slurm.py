@@ -14,7 +14,7 @@ def normalized(output):
 
 @needs_machines
 def test_the_guide_for_slurm():
-    install, submit, watch, cancel, remove = page("slurm.md")
+    install, submit, watch, cancel, declare, remove = page("slurm.md")
     with team_machines(install=False) as (lab,):
         def prints(command, beginning):
             until(f"the output of {command}", lambda: normalized(lab.sh("one", command).stdout) == normalized(block_of("slurm.md", beginning)))
@@ -25,5 +25,8 @@ def test_the_guide_for_slurm():
         prints(watch, "             JOBID")
         until("the first item's output", lambda: (lab.homes / "one/logs/fit-1_1.out").read_text() == "fitting model 1\n")
         prints(cancel, "JobID")
+        node = lab.run(BINARY, "node", "status", "-quiet").strip()
+        lab.run(BINARY, *declare.replace("NODE", node).split()[2:])
+        until("the partition", lambda: "long" in lab.sh("one", "sinfo -N -o '%N %P %f'").stdout)
         lab.run(*remove.split()[1:])
         lab.sh("one", "squeue", code=127)
