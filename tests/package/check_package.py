@@ -92,7 +92,7 @@ class Systemd:
         while True:
             words = (self.root / "run/systemctl.asked").read_text().split()
             try:
-                code = self.answer(words[0], words[-1])
+                code = self.answer(next(word for word in words if not word.startswith("-")), words[-1])
             except (OSError, AssertionError, subprocess.TimeoutExpired):
                 traceback.print_exc()
                 code = 1
@@ -100,7 +100,7 @@ class Systemd:
 
     def answer(self, verb, name):
         assert verb in ("daemon-reload", "is-active", "is-failed", "start", "stop", "disable", "restart", "try-restart"), verb
-        ran = self.runs() and name.startswith("nomad-lite")
+        ran = self.runs() and name.removesuffix(".service") == "nomad-lite"
         if ran and verb in ("stop", "disable", "restart", "try-restart"):
             self.process.terminate()
             assert self.process.wait(PATIENCE_S) == 0
