@@ -7,7 +7,7 @@ endif()
 # The program of the end-to-end tests; .ci/run names the static one, which is what users get.
 set(NL_TESTED_PROGRAM ${CMAKE_BINARY_DIR}/bin/nomad-lite CACHE FILEPATH "The program that end-to-end tests run")
 
-foreach(name include_order testing_map config_keys job_settings doc_paths retry_rules long_tests cli_fields)
+foreach(name include_order testing_map config_keys job_settings doc_paths retry_rules long_tests cli_fields message_searches)
   add_test(NAME build/${name} COMMAND ${NL_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/build/${name}_test.py)
   set_tests_properties(build/${name} PROPERTIES LABELS build TIMEOUT 60)
 endforeach()

@@ -186,7 +186,7 @@ Result<void> Agent::start_managed_tls() {
         RejectionWatch::Standing out{.is_connected = true};
         if (client_) {
             out.session_error = client_->problem();
-            out.is_connected = out.session_error.empty();
+            out.is_connected = out.session_error.message.empty();
         }
         if (server_) {
             const api::ClusterView cluster = backend().context().cluster;

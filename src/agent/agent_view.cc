@@ -48,7 +48,7 @@ void add_client(api::AgentView& view, const ClientHost& client) {
         view.known_servers = {server};
     }
     view.client_connected = !client.connected_to().empty();
-    const std::string why = client.problem();
+    const std::string why = client.problem().message;
     view.client_problem = view.client_connected ? ""
                           : why.empty()         ? "not connected to a server"
                                                 : "not connected to a server: " + why;

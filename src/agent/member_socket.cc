@@ -77,7 +77,7 @@ struct MemberRequests {
         std::shared_ptr<ResponseSink> sink = std::make_shared<HttpSink>(std::move(responder));
         const auto member = member_of(request);
         if (!member) {
-            sink->respond(api::text_response(403, member.error().message));
+            sink->respond(api::error_response(403, member.error()));
             return;
         }
         std::erase_if(request.headers, [](const api::NameValue& field) {

@@ -256,10 +256,10 @@ Outcome dispatch(const Request& request, const Context& context) {
         return route.handler(request, found.values, context);
     }
     if (asks_other_region(request, route, context)) {
-        return finished(text_response(500, std::string(kNoRegion)), how);
+        return finished(error_response(500, unknown_region()), how);
     }
     if (route.where != Where::Local && !context.state) {
-        return finished(text_response(500, std::string(kNoLeader)), how);
+        return finished(no_leader_response(), how);
     }
     const std::optional<Request> whole = with_body_namespace(request, route);
     Outcome answer = handle_admitted(whole ? *whole : request, route, found.values, context);

@@ -1,6 +1,7 @@
 #include "api/status.h"
 
 #include "base/check.h"
+#include "request/remote_errors.h"
 
 #include <array>
 #include <utility>
@@ -67,7 +68,25 @@ Response text_response(std::int64_t status, std::string text) {
 }
 
 Response error_response(const Error& error) {
-    return text_response(http_status(error.code), error.message);
+    return error_response(http_status(error.code), error);
+}
+
+Response error_response(std::int64_t status, const Error& error) {
+    const bool lacks_leader = error.code == ErrorCode::NotLeader;
+    return with_reason(
+        lacks_leader ? ErrorReason::NoLeader : error.reason, text_response(status, error.message)
+    );
+}
+
+Response with_reason(ErrorReason reason, Response response) {
+    if (std::string name = request::reason_name(reason); !name.empty()) {
+        response.headers.push_back({std::string(request::kReasonHeader), std::move(name)});
+    }
+    return response;
+}
+
+Response no_leader_response() {
+    return error_response({ErrorCode::NotLeader, std::string(kNoLeader)});
 }
 
 Response json_response(std::string json) {

@@ -1,5 +1,4 @@
 // The task of a backup job (model/volume_backup.h).
-#include "api/backups/empty_volume.h"
 #include "backup/backup_session.h"
 #include "backup/base_backup.h"
 #include "backup/consistent_copy.h"
@@ -9,6 +8,7 @@
 #include "backup/restorability.h"
 #include "backup/restore_check.h"
 #include "model/backup_directories.h"
+#include "model/stored_phrases.h"
 
 #include <fmt/ranges.h>
 
@@ -296,7 +296,7 @@ private:
             );
         }
         if (!permit_.streams) {
-            return failure("{}", api::kEmptyVolumeError);
+            return failure("{}", model::kEmptyVolumeError);
         }
         report_.was_empty = true;
         return Restic::BackupResult{};

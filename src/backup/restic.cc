@@ -1,6 +1,7 @@
 #include "backup/restic.h"
 
 #include "backup/confined_directory.h"
+#include "backup/restic_messages.h"
 #include "backup/volume_directory.h"
 #include "base/strings.h"
 #include "base/value_access.h"
@@ -40,11 +41,9 @@ constexpr int kResticGracePolls = 20;
 constexpr int kResticLockTries = 12;
 /// A reader can keep `tag` and `forget` out for hours, and a backup can do without them.
 constexpr int kResticExclusiveLockTries = 2;
-constexpr std::string_view kResticLockedError = "already locked";
 constexpr int kResticLockPausePolls = 10;
 /// Each of these follows a wait for the store, which has its own limit.
 constexpr int kResticOutageTries = 3;
-constexpr std::string_view kResticRetryNote = "returned error, retrying";
 /// Exit code of `restic backup` when it created the snapshot but could not read some files.
 constexpr int kResticIncomplete = 3;
 constexpr std::size_t kSnapshotIdChars = 8;
@@ -134,19 +133,14 @@ std::string restic_error_summary(std::string_view errors) {
 }
 
 std::unexpected<Error> restic_failure(std::string_view verb, int code, std::string_view errors) {
+    const ErrorReason reason = reason_of_restic_errors(errors);
     return fail(
-        errors.contains(kResticLockedError) ? ErrorCode::Conflict : ErrorCode::Unavailable,
+        reason,
+        reason == ErrorReason::RepositoryLocked ? ErrorCode::Conflict : ErrorCode::Unavailable,
         "restic {} failed: {}",
         verb,
         errors.empty() ? fmt::format("exit code {}", code) : restic_error_summary(errors)
     );
-}
-
-/// Returns true only if the store explicitly reported the repository missing. Initializing a
-/// repository that is merely unreachable would overwrite its key.
-bool reports_missing_repository(const std::string& errors) {
-    return errors.contains("unable to open config file") &&
-           (errors.contains("no such file or directory") || errors.contains("does not exist"));
 }
 
 /// Returns the first file that `restic backup --json` could not read and that still exists. Files
@@ -156,7 +150,7 @@ std::string unreadable_file(std::string_view errors, const std::string& director
         const Value message = wire::parse_json(line).value_or(Value());
         const std::string item = text_at(message, {"item"});
         if (item.empty() || int_at(message, {"error", "Err"}) == ENOENT ||
-            text_at(message, {"error", "message"}).contains("no such file or directory")) {
+            is_vanished_file_message(text_at(message, {"error", "message"}))) {
             continue;
         }
         struct stat info{};
@@ -427,7 +421,7 @@ Result<Restic::ProcessResult> Restic::run_once(
             read_restic_output(process.pipes[0], out.out);
             read_restic_output(process.pipes[1], out.errors);
         }
-        if (options_.on_wait && out.errors.contains(kResticRetryNote)) {
+        if (options_.on_wait && is_restic_retrying(out.errors)) {
             std::exchange(options_.on_wait, {})(
                 {ErrorCode::Unavailable, restic_error_summary(out.errors)}
             );
@@ -455,16 +449,18 @@ Result<Restic::ProcessResult> Restic::run_once(
         );
     }
     out.code = WEXITSTATUS(status);
+    out.reason = reason_of_restic_errors(out.errors);
     return out;
 }
 
 bool Restic::outlasts_outage(const ProcessResult& ended) const {
-    if (!options_.await_store || ended.code != 1 || reports_missing_repository(ended.errors)) {
+    if (!options_.await_store || ended.code != 1 ||
+        ended.reason == ErrorReason::RepositoryMissing) {
         return false;
     }
     const Result<bool> has_waited = options_.await_store();
     // restic does not repeat its first request, and the outage may have ended just after it.
-    return has_waited && (*has_waited || ended.errors.contains("unable to open config file"));
+    return has_waited && (*has_waited || ended.reason == ErrorReason::RepositoryUnreachable);
 }
 
 Result<Restic::ProcessResult> Restic::run(
@@ -477,7 +473,7 @@ Result<Restic::ProcessResult> Restic::run(
         for (int outages = 0; outages < kResticOutageTries && outlasts_outage(ended); ++outages) {
             NL_TRY(ended, run_once(args, directory));
         }
-        if (ended.code == 0 || !ended.errors.contains(kResticLockedError) ||
+        if (ended.code == 0 || ended.reason != ErrorReason::RepositoryLocked ||
             tries == (is_optional ? kResticExclusiveLockTries : kResticLockTries)) {
             return ended;
         }
@@ -542,7 +538,7 @@ Result<std::vector<ResticSnapshot>> Restic::snapshots(bool locks) {
         std::erase_if(all, [](const ResticSnapshot& one) { return one.is_incomplete; });
         return all;
     }
-    if (ended.errors.contains("wrong password")) {
+    if (ended.reason == ErrorReason::WrongKey) {
         return fail(
             ErrorCode::PermissionDenied,
             "the backups in {} are encrypted with a different key; import the key of the cluster "
@@ -550,7 +546,7 @@ Result<std::vector<ResticSnapshot>> Restic::snapshots(bool locks) {
             options_.repository
         );
     }
-    if (reports_missing_repository(ended.errors)) {
+    if (ended.reason == ErrorReason::RepositoryMissing) {
         return fail(ErrorCode::NotFound, "there are no backups in {}", options_.repository);
     }
     return restic_failure("snapshots", ended.code, ended.errors);
@@ -716,16 +712,13 @@ Result<void> Restic::verify() {
 
 Result<Restic::IndexCheck> Restic::check_index() {
     NL_TRY(const ProcessResult ended, run({"check", "--no-lock", "--with-cache"}));
-    const std::string output = ended.out + ended.errors;
+    const ResticFindings said = restic_findings(ended.out + ended.errors);
     const IndexCheck found{
-        .has_missing_packs =
-            output.contains(": does not exist") || output.contains(": unexpected file size"),
-        .has_unlisted_packs =
-            output.contains("not referenced in any index") || output.contains("additional files"),
+        .has_missing_packs = said.has_missing_packs,
+        .has_unlisted_packs = said.has_unlisted_packs,
         .has_errors = ended.code != 0
     };
-    if (found.has_errors && !found.has_missing_packs &&
-        !output.contains("repository contains errors")) {
+    if (found.has_errors && !found.has_missing_packs && !said.has_damage) {
         return restic_failure("check", ended.code, ended.errors);
     }
     return found;
@@ -737,8 +730,7 @@ Result<bool> Restic::repair_index() {
     if (ended.code != 0) {
         return restic_failure("rebuild-index", ended.code, ended.errors);
     }
-    const std::string output = ended.out + ended.errors;
-    return output.contains("not found pack file") || output.contains("with unexpected size");
+    return restic_findings(ended.out + ended.errors).has_dropped_packs;
 }
 
 bool Restic::index_returned_packs() {
@@ -766,7 +758,7 @@ Result<void> Restic::read_contents(
         }
     });
     // Either side fails when the other has. restic says why unless it was cut off.
-    const bool is_cause = ended && ended->code != 0 && !ended->errors.contains("/dev/stdout");
+    const bool is_cause = ended && ended->code != 0 && ended->reason != ErrorReason::OutputClosed;
     if (!unpacked && !is_cause && (ended || ended.error().code == ErrorCode::Unavailable)) {
         return unpacked;
     }
@@ -812,7 +804,7 @@ Result<void> Restic::restore_once(
         args.insert(args.end() - 1, "--include=" + literal_pattern(path));
     }
     auto restored = output_of(args);
-    if (!restored && restored.error().message.contains("unknown flag: --sparse")) {
+    if (!restored && restored.error().reason == ErrorReason::SparseFilesUnsupported) {
         // Before version 0.15, restic cannot restore holes.
         args.pop_back();
         restored = output_of(args);

@@ -155,6 +155,8 @@ private:
         int code{};
         std::string out;
         std::string errors;
+        /// What `errors` means.
+        ErrorReason reason{};
     };
     Result<ProcessResult> run_once(
         const std::vector<std::string>& args,

@@ -7,6 +7,7 @@
 #include "backup/postgres_settings.h"
 #include "backup/replaced_files.h"
 #include "backup/replica_set.h"
+#include "backup/restic_messages.h"
 #include "backup/restorability.h"
 #include "backup/restore_advice.h"
 #include "backup/volume_copy.h"
@@ -46,8 +47,7 @@ Result<void> rename_scratch(const std::string& from, const std::string& to) {
 }
 
 bool is_out_of_resources(const Error& error) {
-    return error.code == ErrorCode::ResourceExhausted ||
-           error.message.contains("o space left on device");
+    return error.code == ErrorCode::ResourceExhausted || reports_full_disk(error.message);
 }
 
 void remove_private_scratch() {

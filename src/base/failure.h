@@ -14,9 +14,14 @@ template <class... Args>
     return fail(ErrorCode::Internal, format, std::forward<Args>(args)...);
 }
 
-/// Wraps `cause` as "<what>: <cause's message>", preserving its error code.
+/// Wraps `cause` as "<what>: <cause's message>", preserving its code, reason and HTTP status.
 [[nodiscard]] inline std::unexpected<Error> failure_of(const Error& cause, std::string_view what) {
-    return fail(cause.code, "{}: {}", what, cause.message);
+    return std::unexpected(Error{
+        .code = cause.code,
+        .message = fmt::format("{}: {}", what, cause.message),
+        .reason = cause.reason,
+        .http_status = cause.http_status
+    });
 }
 
 }  // namespace nl

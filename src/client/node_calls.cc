@@ -9,6 +9,7 @@
 #include "protocol/output_calls.h"
 #include "protocol/usage_calls.h"
 #include "protocol/volume_calls.h"
+#include "request/remote_errors.h"
 
 #include <fmt/format.h>
 
@@ -28,6 +29,7 @@ void Node::end_call(std::uint64_t call, const Result<void>& result, Effects& out
     if (!result) {
         frame.call_end->error = static_cast<std::uint64_t>(result.error().code) + 1;
         frame.call_end->message = result.error().message;
+        frame.call_end->reason = request::reason_name(result.error().reason);
     }
     out.send.push_back(std::move(frame));
 }
@@ -84,7 +86,12 @@ Result<void> Node::check_call(const protocol::CallRequest& request) {
         return {};
     }
     if (r == nullptr) {
-        return fail(ErrorCode::NotFound, "Unknown allocation \"{}\"", request.alloc_id);
+        return fail(
+            ErrorReason::UnknownAllocation,
+            ErrorCode::NotFound,
+            "Unknown allocation \"{}\"",
+            request.alloc_id
+        );
     }
     if (request.method == Logs || request.method == Exec) {
         if (!r->has_task(request.task)) {

@@ -1,5 +1,6 @@
 #include "compose/web_port.h"
 
+#include "base/error_reason.h"
 #include "compose/services/ports.h"
 
 #include <algorithm>
@@ -68,6 +69,7 @@ std::unexpected<Error> port_choice_needed(
         ));
     }
     return fail(
+        ErrorReason::PortChoiceNeeded,
         ErrorCode::InvalidArgument,
         "{}: cannot determine which port to make public{}{}; {}",
         draft.project.sources.front().name,

@@ -1,5 +1,6 @@
 #include "drivers/reads.h"
 
+#include "base/error_reason.h"
 #include "drivers/files/disk_tar.h"
 #include "drivers/files/task_paths.h"
 #include "drivers/logs/log_seek.h"
@@ -591,10 +592,19 @@ Result<void> Reads::follow_logs(Call& call) {
     if (!opened && access(root.c_str(), F_OK) != 0) {
         if (options_.were_logs_deleted && options_.were_logs_deleted(r.alloc_id)) {
             return fail(
-                ErrorCode::NotFound, "Unknown allocation \"{}\": {}", r.alloc_id, model::kLogsDeletedPhrase
+                ErrorReason::LogsDeleted,
+                ErrorCode::NotFound,
+                "Unknown allocation \"{}\": {}",
+                r.alloc_id,
+                model::kLogsDeletedPhrase
             );
         }
-        return fail(ErrorCode::NotFound, "Unknown allocation \"{}\"", r.alloc_id);
+        return fail(
+            ErrorReason::UnknownAllocation,
+            ErrorCode::NotFound,
+            "Unknown allocation \"{}\"",
+            r.alloc_id
+        );
     }
     NL_TRY(const int raw, opened);
     const io::UniqueFd folder(raw);

@@ -1,6 +1,7 @@
 #include "hcl/value.h"
 
 #include "base/check.h"
+#include "base/error_reason.h"
 #include "base/letters.h"
 #include "hcl/text.h"
 
@@ -366,8 +367,10 @@ int order(const Value& a, const Value& b) {
 
 namespace {
 
-std::unexpected<Error> refuse(std::string message) {
-    return std::unexpected(Error{ErrorCode::InvalidArgument, std::move(message)});
+std::unexpected<Error> refuse(std::string message, ErrorReason reason = ErrorReason::None) {
+    return std::unexpected(
+        Error{.code = ErrorCode::InvalidArgument, .message = std::move(message), .reason = reason}
+    );
 }
 
 /// What a value is told that no rule brings to that type. What it is instead tells nothing where it
@@ -384,9 +387,9 @@ std::string required(const Type& type, const Value& value) {
 /// A part's mistake with its place in the whole. A text that reads as no number or bool is found
 /// after all types have been seen to fit, and is told without.
 std::unexpected<Error> refuse_part(const std::string& where, const Error& part) {
-    return refuse(
-        part.message.starts_with("a ") ? part.message : fmt::format("{}: {}", where, part.message)
-    );
+    return part.reason == ErrorReason::UnparsableString
+               ? std::unexpected(part)
+               : refuse(fmt::format("{}: {}", where, part.message));
 }
 
 Result<Value> to_primitive(const Value& value, const Type& type) {
@@ -415,14 +418,19 @@ Result<Value> to_primitive(const Value& value, const Type& type) {
             }
             const std::string lower = lower_case(text);
             if (lower == "true" || lower == "false") {
-                return refuse(fmt::format(
-                    "a bool is required; to convert from string, use lowercase \"{}\"", lower
-                ));
+                return refuse(
+                    fmt::format(
+                        "a bool is required; to convert from string, use lowercase \"{}\"", lower
+                    ),
+                    ErrorReason::UnparsableString
+                );
             }
         }
     }
     if (value.kind() == Kind::String) {
-        return refuse(fmt::format("a {} is required", type.friendly()));
+        return refuse(
+            fmt::format("a {} is required", type.friendly()), ErrorReason::UnparsableString
+        );
     }
     return refuse(required(type, value));
 }
@@ -548,8 +556,9 @@ Result<Value> to_tuple(const Value& value, const Type& type) {
     for (std::size_t i = 0; i < wanted.size(); ++i) {
         auto converted = convert(value.items()[i], wanted[i]);
         if (!converted) {
-            return converted.error().message.starts_with("a ") ? converted
-                                                               : refuse("tuple required");
+            return converted.error().reason == ErrorReason::UnparsableString
+                       ? converted
+                       : refuse("tuple required");
         }
         items.push_back(std::move(*converted));
     }

@@ -252,7 +252,9 @@ struct CallEnd {
     /// The call's result code: ErrorCode + 1, or 0 for success.
     std::uint64_t error{};
     std::string message;
-    NL_FIELDS(CallEnd, (1, call), (2, error), (3, message))
+    /// The name of the error's reason, if it has one.
+    std::string reason;
+    NL_FIELDS(CallEnd, (1, call), (2, error), (3, message), (4, reason))
 };
 
 }  // namespace nl::protocol

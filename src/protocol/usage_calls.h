@@ -8,9 +8,8 @@ namespace nl::protocol {
 
 /// `path` is an encoded UsageQuery. The response items together are one encoded UsageReply. Errors:
 /// FailedPrecondition if the history is turned off. A node of an earlier release looks for an
-/// allocation instead, and fails with kUsageCallUnknown.
+/// allocation instead, and fails with the reason UnknownAllocation.
 inline constexpr auto kUsageCall = static_cast<CallMethod>(90);
-inline constexpr std::string_view kUsageCallUnknown = "Unknown allocation";
 
 inline constexpr Duration kUsageRetention = hours(14 * 24);
 inline constexpr std::int64_t kUsageStepsMax = 1000;

@@ -1,5 +1,6 @@
 #include "server/variable_locks.h"
 
+#include "base/error_reason.h"
 #include "base/saturate.h"
 #include "model/consul_kv.h"
 #include "state/commands/settings.h"
@@ -120,7 +121,9 @@ Result<void> VariableLocks::renew(
     const Name name{ns, path};
     const auto found = held_.find(name);
     if (found == held_.end() || found->second.id != id || found->second.expired) {
-        return fail(ErrorCode::Conflict, "{}", state::commands::kVariableLocked);
+        return fail(
+            ErrorReason::VariableLocked, ErrorCode::Conflict, "{}", state::commands::kVariableLocked
+        );
     }
     schedule(name, found->second, now + found->second.ttl);
     return {};

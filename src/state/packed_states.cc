@@ -4,6 +4,7 @@
 #include "model/allocation/instance_data.h"
 #include "model/allocation/task_event_words.h"
 #include "model/allocation/unreleased_image.h"
+#include "model/stored_phrases.h"
 
 #include <algorithm>
 #include <array>
@@ -69,7 +70,7 @@ bool is_eventful(const Map<model::TaskState>& tasks) {
                 task.events.back().type == "Waiting") ||
                std::ranges::any_of(task.events, [](const model::TaskEvent& event) {
                    return event.type == model::kDataReplacedEvent ||
-                          event.driver_message.ends_with(model::kUnreleasedImagePhrase);
+                          model::reports_unreleased_image(event);
                });
     });
 }

@@ -249,8 +249,7 @@ void AuditMiddleware::serve(
                 *event,
                 [self, event, token_follows, waiting, sink, answer](const Result<void>& written) {
                     if (!written) {
-                        sink->respond(api::text_response(500, not_recorded(written.error()).message)
-                        );
+                        sink->respond(api::error_response(500, not_recorded(written.error())));
                         return;
                     }
                     waiting->headers.push_back({std::string(kRecordedHeader), event->request_id});

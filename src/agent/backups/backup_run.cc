@@ -13,6 +13,7 @@
 #include "io/log.h"
 #include "model/csi.h"
 #include "model/host_volume.h"
+#include "model/stored_phrases.h"
 #include "server/backups/backup_jobs.h"
 #include "state/commands/job.h"
 
@@ -332,7 +333,7 @@ Result<void> BackupRun::back_up_volume(const server::BackupVolume& volume, const
     NL_TRY(const auto after, api::backup_status(context(), volume));
     NL_TRY(auto known, api::backup_record(context(), repository));
     if (const std::string& error = known.series[volume.series].error;
-        error.starts_with(model::kUnrestorableBackupPrefix)) {
+        model::is_unrestorable_backup(error)) {
         return fail(ErrorCode::Unavailable, "{}", error);
     }
     if (const std::string& damage = known.series[volume.series].damage; !damage.empty()) {

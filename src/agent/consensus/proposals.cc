@@ -4,6 +4,7 @@
 #include "agent/consensus/skip_requests.h"
 #include "io/clock.h"
 #include "io/entropy.h"
+#include "request/remote_errors.h"
 #include "telemetry/registry.h"
 #include "telemetry/traces/command_trace.h"
 
@@ -34,7 +35,10 @@ struct ForwardedOutcome {
     std::uint64_t code{0};
     std::string message;
     Index conflict_index;
-    NL_FIELDS(ForwardedOutcome, (1, index), (2, code), (3, message), (4, conflict_index))
+    std::string reason{};
+    NL_FIELDS(
+        ForwardedOutcome, (1, index), (2, code), (3, message), (4, conflict_index), (5, reason)
+    )
 };
 
 bool is_retryable_proposal_error(ErrorCode code) {
@@ -189,9 +193,11 @@ void Proposals::forward(
                      .snapshot = {}
                  };
                  if ((**response).code != 0) {
-                     outcome.result = std::unexpected(
-                         Error{static_cast<ErrorCode>((**response).code - 1), (**response).message}
-                     );
+                     outcome.result = std::unexpected(nl::request::received_error(
+                         static_cast<ErrorCode>((**response).code - 1),
+                         (**response).message,
+                         (**response).reason
+                     ));
                  }
                  // The response is built from local state, which must include the command.
                  const Index index = outcome.index;
@@ -238,6 +244,7 @@ void Proposals::answer(
         if (!outcome->result) {
             response.code = static_cast<std::uint64_t>(outcome->result.error().code) + 1;
             response.message = outcome->result.error().message;
+            response.reason = request::reason_name(outcome->result.error().reason);
         }
         responder->answer({.kind = "answer", .id = 0, .data = encode(response)});
     });

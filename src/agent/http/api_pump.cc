@@ -168,7 +168,7 @@ void ApiPump::serve(api::Request request, std::shared_ptr<ResponseSink> sink) {
             forward_to_region(std::move(request), std::move(asker), region);
         } else if (backend_.is_server() &&
                    (backend_.leader().self || route.where == api::Where::Local)) {
-            asker.sink->respond(api::text_response(500, std::string(api::kNoRegion)));
+            asker.sink->respond(api::error_response(500, api::unknown_region()));
         } else {
             forward(std::move(request), std::move(asker));  // The leader may know more.
         }

@@ -15,7 +15,7 @@ void ConfirmedRequest::begin(ApiPump& pump, Asker asker, api::Request request) {
 
 void ConfirmedRequest::ask() {
     if (++tries_ > kTriesMax) {
-        asker_.sink->respond(api::text_response(500, "No cluster leader"));
+        asker_.sink->respond(api::no_leader_response());
         return;
     }
     pump_.backend().confirm_read([self = shared_from_this()](Result<Instant> until) {

@@ -4,6 +4,7 @@
 #include "api/regions/elsewhere.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "base/failure.h"
 #include "io/clock.h"
 #include "io/entropy.h"
 #include "telemetry/registry.h"
@@ -29,7 +30,7 @@ void ForwardedRequest::begin(ApiPump& pump, Asker asker, api::Request request, G
         forget_recorded(forwarded->request_);
         forwarded->request_.headers.push_back({std::string(kRegionHop), "1"});
         if (forwarded->untried_.empty()) {
-            forwarded->region_failed({ErrorCode::NotFound, std::string(api::kNoRegion)});
+            forwarded->region_failed(api::unknown_region());
             return;
         }
     }
@@ -59,7 +60,7 @@ void ForwardedRequest::send() {
         called_ = goal_.address;
     }
     if (called_.empty()) {
-        send_later("No cluster leader");
+        send_later();
         return;
     }
     key_ = io::random_uuid().str();
@@ -89,9 +90,9 @@ bool ForwardedRequest::choose_server() {
     return true;
 }
 
-void ForwardedRequest::send_later(const std::string& why) {
+void ForwardedRequest::send_later() {
     if (io::now() >= asker_.wait_until) {
-        asker_.sink->respond(api::text_response(500, why));
+        asker_.sink->respond(api::no_leader_response());
         return;
     }
     pump_.pick_loop().run_at(io::now() + ApiPump::kLeaderPoll, [self = shared_from_this()] {
@@ -164,10 +165,10 @@ void ForwardedRequest::ended(Result<void> result) {
         return;
     }
     if (code == ErrorCode::NotLeader || (code == ErrorCode::Unavailable && is_harmless)) {
-        send_later("No cluster leader");
+        send_later();
         return;
     }
-    asker_.sink->respond(api::text_response(500, "rpc error: " + result.error().message));
+    asker_.sink->respond(api::error_response(500, failure_of(result.error(), "rpc error").error()));
 }
 
 bool ForwardedRequest::only_reads() const {
@@ -214,7 +215,7 @@ void ForwardedRequest::region_failed(const Error& error) {
     if (goal_.failed) {
         goal_.failed(error);
     } else {
-        asker_.sink->respond(api::text_response(500, error.message));
+        asker_.sink->respond(api::error_response(500, error));
     }
 }
 

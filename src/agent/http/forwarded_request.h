@@ -36,7 +36,7 @@ public:
 
 private:
     void send();
-    void send_later(const std::string& why);
+    void send_later();
     /// Selects the region's next server. Returns false if none remains.
     bool choose_server();
     void region_ended(const Error& error, bool may_repeat);

@@ -2,11 +2,11 @@
 
 #include "agent/managed_tls/cluster_calls.h"
 #include "api/cluster/removed_machines.h"
+#include "base/error_reason.h"
 #include "base/strings.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
-#include "protocol/node_session.h"
 
 #include <set>
 
@@ -50,12 +50,12 @@ void RejectionWatch::tick() {
 
 std::string RejectionWatch::find_rejection() {
     const Standing standing = parts_.standing();
-    if (standing.session_error.starts_with(protocol::kClonedNodeError)) {
+    if (standing.session_error.reason == ErrorReason::ClonedNode) {
         return fmt::format(
             "{}. To use it as a new machine, run `nomad-lite uninstall -purge` and join with an "
             "invitation. To use it instead of the other, switch that one off, delete {} and "
             "restart the agent",
-            standing.session_error,
+            standing.session_error.message,
             parts_.files.rejected()
         );
     }

@@ -23,7 +23,7 @@ public:
         /// False if anything is amiss that a removal would cause.
         bool is_connected{};
         /// The error that ended the node's last session.
-        std::string session_error;
+        Error session_error;
         /// The API addresses of the other servers in this server's membership.
         std::vector<std::string> peers;
     };

@@ -52,7 +52,7 @@ public:
     Uuid node_id() const override { return setup_.identity.id; }
     Uuid node_secret() const override { return setup_.identity.secret; }
     std::string connected_to() const override { return session_.status().server; }
-    std::string problem() const override { return session_.status().problem; }
+    Error problem() const override { return session_.status().problem; }
     void set_servers(std::vector<std::string> servers) override {
         session_.set_servers(std::move(servers));
     }

@@ -88,8 +88,8 @@ public:
     virtual Uuid node_secret() const = 0;
     /// The server of the session that is up; empty for none.
     virtual std::string connected_to() const = 0;
-    /// Why there is none; empty while one is up or nothing was tried.
-    virtual std::string problem() const = 0;
+    /// Why there is none. Its message is empty while one is up or nothing was tried.
+    virtual Error problem() const = 0;
     virtual void set_servers(std::vector<std::string> servers) = 0;
     /// The `vault` blocks of a configuration that was read again. May wait for requests under way.
     virtual void set_vaults(std::vector<VaultOptions> vaults, client::VaultSettings settings) = 0;

@@ -2,11 +2,12 @@
 // What the files of ACL routes share: answering that ACLs are off, lists of mistakes in Nomad's
 // words, and ids that are secrets. Internal to api.
 
-#include "api/handling/access.h"
 #include "api/context.h"
+#include "api/handling/access.h"
 #include "api/outcome.h"
 #include "api/request.h"
 #include "api/routes.h"
+#include "api/status.h"
 
 #include <string>
 #include <string_view>
@@ -20,8 +21,10 @@ Response coded_response(std::int64_t status, std::string text);
 /// The handler of a route that needs ACLs: 400 without them.
 template <auto Handler>
 Outcome with_acls(const Request& request, const PathValues& path, const Context& context) {
-    return context.agent->acl_enabled ? Outcome(Handler(request, path, context))
-                                      : Outcome(coded_response(400, "ACL support disabled"));
+    if (!context.agent->acl_enabled) {
+        return with_reason(ErrorReason::AclDisabled, coded_response(400, "ACL support disabled"));
+    }
+    return Handler(request, path, context);
 }
 
 /// Nomad's form of a list of problems: "2 errors occurred:\n\t* a\n\t* b\n\n".

@@ -416,7 +416,7 @@ Outcome without_rollback(const Context& context, const Applied& applied) {
     if (applied.result.error().code == ErrorCode::Conflict) {
         return deployment_answer({})(context, applied);
     }
-    return text_response(500, applied.result.error().message);
+    return error_response(500, applied.result.error());
 }
 
 Outcome fail_deployment(const Request& request, const PathValues& path, const Context& context) {

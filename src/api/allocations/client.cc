@@ -102,8 +102,8 @@ std::expected<bool, Response> follow_or_plain(
 
 /// What is not there is 404; another mistake in a path is 500, as Nomad has it.
 Response file_refusal(const Error& error) {
-    return error.code == ErrorCode::InvalidArgument || error.message.ends_with("ot a directory")
-               ? text_response(500, error.message)
+    return error.code == ErrorCode::InvalidArgument || error.reason == ErrorReason::NotADirectory
+               ? error_response(500, error)
                : error_response(error);
 }
 
@@ -250,9 +250,8 @@ public:
 private:
     /// A file that is not there is the asker's mistake, an allocation that is not there is not.
     static Response refusal(const Error& error) {
-        return error.message.ends_with("no such file or directory")
-                   ? text_response(400, error.message)
-                   : error_response(error);
+        return error.reason == ErrorReason::NoSuchFile ? error_response(400, error)
+                                                       : error_response(error);
     }
 
     void take(const Bytes& bytes, StreamStep& step) {
@@ -498,7 +497,7 @@ Outcome answer_done(WaitNode call) {
         }
         const Error& error = answered.items.error();
         const bool not_found = error.code == ErrorCode::NotFound;
-        return text_response(not_found ? 404 : 500, error.message);
+        return error_response(not_found ? 404 : 500, error);
     });
 }
 

@@ -111,7 +111,7 @@ Outcome remove_evaluation(const Request& request, const PathValues&, const Conte
             const Result<bool> takes =
                 filter->matches([&](auto only) { return wire::to_value(eval, only); });
             if (!takes) {
-                return text_response(400, takes.error().message);
+                return error_response(400, takes.error());
             }
             if (*takes && is_safe_to_delete(context.state, eval)) {
                 ids.push_back(eval.id);

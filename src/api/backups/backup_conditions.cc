@@ -7,6 +7,7 @@
 #include "api/backups/inconsistent_backups.h"
 #include "api/backups/store_identity.h"
 #include "model/host_volume.h"
+#include "model/stored_phrases.h"
 #include "server/verdicts/evidence.h"
 
 #include <fmt/ranges.h>
@@ -40,7 +41,7 @@ std::string volume_backup_command(const server::BackupVolume& volume, const std:
 std::string base_backup_advice(
     const server::BackupVolume& volume, const BackupSeries& series, const Context& context
 ) {
-    if (!series.error.starts_with(model::kUnrestorableBackupPrefix) || volume.type != "host") {
+    if (!model::is_unrestorable_backup(series.error) || volume.type != "host") {
         return "";
     }
     const auto order = scheduled_order(context, volume);
@@ -59,6 +60,7 @@ std::string cluster_backup_help(const ClusterBackupRecord& record, const Context
     for (const model::HostVolume& row : context.state.host_volumes()) {
         const std::string prefix = fmt::format("volume \"{}\":", row.name);
         if (std::ranges::none_of(record.problems, [&](const std::string& problem) {
+                // Only formats text: the help names the volumes that the problems name.
                 return problem.starts_with(prefix);
             })) {
             continue;

@@ -1,11 +1,12 @@
 #include "api/backups/backup_records.h"
 
-#include "api/backups/empty_volume.h"
 #include "api/cluster/internal_record.h"
 #include "base/bytes.h"
+#include "base/error_reason.h"
 #include "base/percent_encoding.h"
 #include "base/strings.h"
 #include "crypto/hash.h"
+#include "model/stored_phrases.h"
 #include "policy/variable_items.h"
 #include "server/backups/backup_jobs.h"
 #include "wire/json.h"
@@ -28,7 +29,7 @@ BytesView secret_bytes(const Context& context) {
 
 bool was_always_empty(const BackupSeries& series) {
     return series.backup_id.empty() &&
-           (series.was_empty || series.error.contains(kEmptyVolumeError));
+           (series.was_empty || model::is_empty_volume_error(series.error));
 }
 
 bool is_missing(const BackupRecord& record, const std::string& backup_id) {
@@ -169,6 +170,7 @@ Result<OutputStoreConfig> backup_store(const Context& context) {
     NL_TRY(OutputStoreConfig store, output_store(context));
     if (store.kind == protocol::kStoreOfNodes) {
         return fail(
+            ErrorReason::NoBackupStore,
             ErrorCode::InvalidArgument,
             "this cluster has no backup store: configure an S3 bucket or a shared directory with "
             "`operator store apply`"

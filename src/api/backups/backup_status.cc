@@ -3,6 +3,7 @@
 #include "api/backups/cluster_backup.h"
 #include "api/backups/store_identity.h"
 #include "model/allocation/end_reason.h"
+#include "model/stored_phrases.h"
 #include "server/backups/backup_databases.h"
 #include "server/backups/backup_jobs.h"
 #include "server/runs/periodic.h"
@@ -357,7 +358,7 @@ Result<model::VolumeBackupStatus> backup_status(
     } else {
         // PostgreSQL is not started on files that changed while they were read.
         const bool is_usable = (own.warning.empty() || out.database != model::kPostgres) &&
-                               !own.error.starts_with(model::kUnrestorableBackupPrefix);
+                               !model::is_unrestorable_backup(own.error);
         out.restorable_time = std::max(
             is_usable ? own.backup_time : 0, has_base_backup(record, archive) ? archive.time : 0
         );
@@ -375,6 +376,7 @@ Result<model::VolumeBackupStatus> backup_status(
     if (!record.verify_error.empty()) {
         add_backup_problem(out, "the last verification failed: " + record.verify_error);
     }
+    // Only formats text: the damage is not described twice.
     if (!own.damage.empty() && !own.error.contains(own.damage)) {
         add_backup_problem(out, "the backups may not be restorable, because " + own.damage);
     }

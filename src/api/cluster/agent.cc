@@ -281,8 +281,7 @@ Outcome force_leave(const Request& request, const PathValues&, const Context& co
         return text_response(400, "invalid prune value");
     }
     return ask_servers({ForceLeave{node}}, [](const Context&, const ServerAnswered& answered) {
-        return answered.result ? empty_response()
-                               : text_response(500, answered.result.error().message);
+        return answered.result ? empty_response() : error_response(500, answered.result.error());
     });
 }
 

@@ -158,8 +158,7 @@ Outcome set_servers(const Request& request, const PathValues&, const Context& co
 
 Outcome reload(const Request&, const PathValues&, const Context&) {
     return ask_servers({ReloadAgent{}}, [](const Context&, const ServerAnswered& answered) {
-        return answered.result ? empty_response()
-                               : text_response(500, answered.result.error().message);
+        return answered.result ? empty_response() : error_response(500, answered.result.error());
     });
 }
 

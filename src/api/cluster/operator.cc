@@ -64,7 +64,7 @@ Outcome remove_peer(const Request& request, const PathValues&, const Context& co
         {RemovePeer{ServerId(*number)}},
         [](const Context&, const ServerAnswered& answered) {
             return answered.result ? empty_response()
-                                   : text_response(500, answered.result.error().message);
+                                   : error_response(500, answered.result.error());
         }
     );
 }
@@ -118,7 +118,7 @@ Outcome transfer(const Request& request, const PathValues&, const Context& conte
         {TransferLeadership{to == nullptr ? ServerId{} : to->id}},
         [out](const Context&, const ServerAnswered& answered) -> Outcome {
             if (!answered.result) {
-                return text_response(500, answered.result.error().message);
+                return error_response(500, answered.result.error());
             }
             return json_response(wire::to_json(out));
         }
@@ -152,7 +152,7 @@ Outcome save_snapshot(const Request&, const PathValues&, const Context&) {
         {SaveSnapshot{}},
         [](const Context& context, ServerAnswered answered) -> Outcome {
             if (!answered.result) {
-                return text_response(500, answered.result.error().message);
+                return error_response(500, answered.result.error());
             }
             std::vector<NameValue> headers{
                 {"Content-Type", "application/x-gzip"},
@@ -199,7 +199,7 @@ Outcome restore_snapshot(const Request& request, const PathValues&, const Contex
                 const bool theirs = code == ErrorCode::InvalidArgument ||
                                     code == ErrorCode::Corruption ||
                                     code == ErrorCode::FailedPrecondition;
-                return text_response(theirs ? 400 : 500, answered.result.error().message);
+                return error_response(theirs ? 400 : 500, answered.result.error());
             }
             return write_response("{}", answered.index);
         }

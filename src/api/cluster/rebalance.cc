@@ -56,7 +56,7 @@ Outcome get_plan(const Request&, const PathValues&, const Context& context) {
         {RunAside{[planning] { planning->work(); }}},
         [planning](const Context&, const ServerAnswered& reply) -> Outcome {
             return reply.result ? json_response(wire::to_json(planning->plan))
-                                : text_response(500, reply.result.error().message);
+                                : error_response(500, reply.result.error());
         }
     );
 }
@@ -76,7 +76,7 @@ Result<Look> get_progress(const Context& c, const Query&) {
 
 /// The state rejects a command that conflicts with the current run, and its error explains why.
 Outcome refused(const Context&, const Applied& applied) {
-    return text_response(409, applied.result.error().message);
+    return error_response(409, applied.result.error());
 }
 
 Outcome start_run(const Request& request, const PathValues&, const Context& context) {

@@ -219,7 +219,7 @@ Response conflict_response(
     model::VariableDecrypted shown;
     shown.namespace_ = ns;
     shown.path = path;
-    const bool is_locked = applied.result.error().message == commands::kVariableLocked;
+    const bool is_locked = applied.result.error().reason == ErrorReason::VariableLocked;
     // Without the state at the command, the index is all that is known of a variable that has
     // changed since.
     shown.modify_index = applied.conflict_index;

@@ -5,6 +5,7 @@
 #include "api/handling/json_text.h"
 #include "api/handling/tagged_read.h"
 #include "api/status.h"
+#include "base/error_reason.h"
 #include "base/strings.h"
 #include "crypto/hash.h"
 
@@ -312,9 +313,13 @@ std::string lookup_failed(std::string_view noun, std::string_view problem) {
 
 Result<void> check_uuid_prefix(std::string_view prefix, std::string_view noun) {
     const std::string problem = uuid_problem(prefix);
-    return problem.empty()
-               ? Result<void>()
-               : Result<void>(fail(ErrorCode::Internal, "{}", lookup_failed(noun, problem)));
+    return problem.empty() ? Result<void>()
+                           : Result<void>(fail(
+                                 ErrorReason::MalformedId,
+                                 ErrorCode::Internal,
+                                 "{}",
+                                 lookup_failed(noun, problem)
+                             ));
 }
 
 Result<Uuid> path_uuid(std::string_view text, std::string_view noun) {
@@ -322,6 +327,7 @@ Result<Uuid> path_uuid(std::string_view text, std::string_view noun) {
     if (!id || id->is_nil()) {
         const std::string problem = text.size() == kUuidChars ? uuid_problem(text) : "";
         return fail(
+            ErrorReason::MalformedId,
             ErrorCode::Internal,
             "{}",
             lookup_failed(noun, problem.empty() ? "UUID must be 36 characters" : problem)

@@ -13,7 +13,7 @@ namespace {
 
 Response not_committed(const Error& error) {
     if (error.code == ErrorCode::NotLeader) {
-        return text_response(500, std::string(kNoLeader));
+        return no_leader_response();
     }
     return error_response(error);
 }
@@ -38,8 +38,7 @@ Outcome propose_command(
         if (applied.result) {
             return answer(context, applied);
         }
-        return refused ? refused(context, applied)
-                       : text_response(500, applied.result.error().message);
+        return refused ? refused(context, applied) : error_response(500, applied.result.error());
     };
     return parked;
 }

@@ -213,6 +213,7 @@ std::expected<Intake, Response> take_job(
         // Go names the whole way to a field, and the job is one of the request's own.
         constexpr std::string_view kOfJob = "Go struct field Job.";
         Error error = std::move(spec.error());
+        // Only formats text: this completes the path in it.
         if (const auto at = error.message.find(kOfJob); at != std::string::npos) {
             error.message.insert(at + kOfJob.size(), "Job.");
         }
@@ -232,7 +233,7 @@ std::expected<Intake, Response> take_job(
         spec->region = context.agent->region;
     }
     if (*spec->region != context.agent->region) {
-        return std::unexpected(text_response(500, std::string(kNoRegion)));
+        return std::unexpected(error_response(500, unknown_region()));
     }
     const std::string own = spec->namespace_.value_or("");
     if (purpose == IntakeFor::Check) {
@@ -289,7 +290,7 @@ std::expected<Intake, Response> take_job(
             copy->region = "global";
             out.everywhere = std::make_shared<const model::Job>(std::move(*copy));
         } else if (purpose == IntakeFor::Registration) {
-            return std::unexpected(text_response(500, copy.error().message));
+            return std::unexpected(error_response(500, copy.error()));
         }
     }
     const bool system = out.job.type == "system";

@@ -171,7 +171,7 @@ Outcome plan(const Request& request, const PathValues& path, const Context& cont
             {RunAside{[run] { run->work(); }}},
             [run, old, job, wants_diff, out, queue](const Context&, const ServerAnswered& answered) -> Outcome {
                 if (!answered.result) {
-                    return text_response(500, answered.result.error().message);
+                    return error_response(500, answered.result.error());
                 }
                 model::JobPlanResponse response = out;
                 response.warnings =

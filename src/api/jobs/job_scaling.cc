@@ -175,7 +175,7 @@ Outcome scale_job(
         const std::string problem =
             check_index_problem(job.get(), static_cast<std::uint64_t>(check));
         if (!problem.empty()) {
-            return text_response(500, problem);
+            return with_reason(ErrorReason::JobIndexConflict, text_response(500, problem));
         }
     }
     commands::JobScale command;

@@ -102,7 +102,7 @@ Answering retry_on_conflict(Decide decide, int decisions) {
         if (applied.result.error().code == ErrorCode::Conflict && decisions > 1) {
             return decide(now, decisions - 1);
         }
-        return text_response(500, applied.result.error().message);
+        return error_response(500, applied.result.error());
     };
 }
 
@@ -248,7 +248,7 @@ Outcome register_with_volumes(
         command.check_index = Index(static_cast<std::uint64_t>(std::max<std::int64_t>(0, index)));
         const std::string problem = check_index_problem(old.get(), command.check_index.value);
         if (!problem.empty()) {
-            return text_response(500, problem);
+            return with_reason(ErrorReason::JobIndexConflict, text_response(500, problem));
         }
     }
     const bool preserves = body.preserve_counts || body.preserve_resources;

@@ -103,7 +103,7 @@ Outcome forward_to_job_region(
         [](const Context&, ServerAnswered reply) -> Outcome {
             RegionAnswered& response = reply.regions.at(0);
             if (!response.response) {
-                return text_response(500, response.response.error().message);
+                return error_response(500, response.response.error());
             }
             return std::move(*response.response);
         }
@@ -113,6 +113,7 @@ Outcome forward_to_job_region(
 std::string region_error(const RegionAnswered& response) {
     if (!response.response) {
         const std::string& why = response.response.error().message;
+        // Only formats text: the region is not named twice.
         const bool is_named = why.find(fmt::format("\"{}\"", response.region)) != std::string::npos;
         return is_named ? why : fmt::format("region \"{}\": {}", response.region, why);
     }

@@ -2,12 +2,12 @@
 
 #include "api/handling/access.h"
 #include "model/allocation/device_share.h"
-#include "model/eligibility_event.h"
 #include "model/node_mounts.h"
 #include "model/node_problems.h"
 #include "model/runs/steps.h"
 #include "model/runs/submission.h"
 #include "model/runs/submitter.h"
+#include "model/stored_phrases.h"
 #include "sched/assign/devices.h"
 #include "sched/feasible/quota_use.h"
 #include "sched/place/submitter_items.h"
@@ -137,6 +137,7 @@ void add_fault_reason(const model::Node& node, const Context& context, model::Su
         }
         if (!has_own_reason) {
             out.ineligible_reason += out.ineligible_reason.empty() ? "" : "; ";
+            // Only formats text: this shortens it.
             out.ineligible_reason += problem.message.substr(0, problem.message.find(". "));
         }
         out.ineligible = out.ineligible || is_check;

@@ -4,6 +4,7 @@
 #include "api/context.h"
 #include "api/request.h"
 #include "api/routes.h"
+#include "base/error_reason.h"
 
 #include <string>
 #include <string_view>
@@ -11,6 +12,10 @@
 namespace nl::api {
 
 inline constexpr std::string_view kNoRegion = "No path to region";
+
+inline Error unknown_region() {
+    return fail(ErrorReason::UnknownRegion, ErrorCode::NotFound, "{}", kNoRegion).error();
+}
 /// Whether the request asks another region than the agent's, of a route that has one.
 bool asks_other_region(const Request& request, const Route& route, const Context& context);
 

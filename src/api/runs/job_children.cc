@@ -193,7 +193,7 @@ Outcome dispatch_job(
                     return dispatched_before(*first, applied.index);
                 }
             }
-            return text_response(500, applied.result.error().message);
+            return error_response(500, applied.result.error());
         }
     );
 }

@@ -146,7 +146,7 @@ Outcome pause_run(const Request& request, const PathValues& path, const Context&
     }
     const auto body = optional_body(request);
     if (!body) {
-        return text_response(400, body.error().message);
+        return error_response(400, body.error());
     }
     const bool ends = bool_member(*body, "End");
     const commands::RunControl pause{.run = found->run->id, .pause = !ends};
@@ -232,7 +232,7 @@ Outcome run_again(const Request& request, const PathValues& path, const Context&
     }
     auto object = optional_body(request);
     if (!object) {
-        return text_response(400, object.error().message);
+        return error_response(400, object.error());
     }
     const auto body = body_as<AgainRequest>(std::move(*object));
     const auto newest = context.state.job(found->run->namespace_, found->run->job_id);

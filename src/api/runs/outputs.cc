@@ -109,8 +109,11 @@ Outcome with_entries(
             Entries& entries = found->entries;
             if (entries.empty() && !found->away.empty()) {
                 return error_response(Error{
-                    ErrorCode::Unavailable,
-                    fmt::format("{}: {}", model::kOutputsUnreachable, fmt::join(found->away, ", "))
+                    .code = ErrorCode::Unavailable,
+                    .message = fmt::format(
+                        "{}: {}", model::kOutputsUnreachable, fmt::join(found->away, ", ")
+                    ),
+                    .reason = ErrorReason::OutputsUnreachable
                 });
             }
             Entries reused = outputs_reused_by(requested.record, entries, c);

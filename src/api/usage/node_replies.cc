@@ -1,6 +1,7 @@
 #include "api/usage/node_replies.h"
 
 #include "api/handling/access.h"
+#include "base/error_reason.h"
 
 #include <memory>
 #include <utility>
@@ -61,7 +62,7 @@ private:
         if (error.code == ErrorCode::FailedPrecondition) {
             node.problem = "has its history turned off";
             node.has_no_history = true;
-        } else if (error.message.starts_with(protocol::kUsageCallUnknown)) {
+        } else if (error.reason == ErrorReason::UnknownAllocation) {
             node.problem = "runs a release that records no usage";
             node.has_no_history = true;
         } else if (error.code == ErrorCode::Timeout) {

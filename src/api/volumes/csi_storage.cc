@@ -42,7 +42,9 @@ Result<void> check_ability(
     }
     NL_TRY(const auto can, controller_of(context, plugin_id));
     if (!(can.*ability)) {
-        return fail(ErrorCode::Internal, "plugin does not support {}", what);
+        return fail(
+            ErrorReason::Unsupported, ErrorCode::Internal, "plugin does not support {}", what
+        );
     }
     return {};
 }

@@ -404,7 +404,7 @@ Outcome write_host_volume(VolumeWrite write, const Context& context) {
          volume.requested_capacity_max_bytes}
     );
     if (const auto allowed = state::check_pool_storage(context.state.tables(), requested); !allowed) {
-        return text_response(400, allowed.error().message);
+        return error_response(400, allowed.error());
     }
     NL_TRY(write.warnings, admit_host_volume(volume, known, write.policy_override, context));
     volume.state = "pending";

@@ -2,6 +2,7 @@
 // the same objects as Nomad's command, so the two are interchangeable: the JWT auth method
 // "jwt-nomad", and a policy and a role named "nomad-workloads".
 #include "cli/context.h"
+#include "request/vault_messages.h"
 
 #include <array>
 #include <utility>
@@ -278,7 +279,8 @@ Result<int> run_setup_vault(Context& context) {
             continue;
         }
         if (const auto made = make_part(context, vault, i); !made) {
-            const bool keys = made.error().message.find("jwks URL") != std::string::npos;
+            const bool keys = request::reason_of_vault_setup_error(made.error().message) ==
+                              ErrorReason::JwksUnreachable;
             return failure(
                 "Error creating {}: {}{}",
                 all[i].what,

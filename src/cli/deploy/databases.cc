@@ -355,7 +355,7 @@ private:
             return {};
         }
         std::string why = scheduled.error().message;
-        if (why.contains("no backup store")) {
+        if (scheduled.error().reason == ErrorReason::NoBackupStore) {
             why = fmt::format(
                 "configure a store with nomad-lite operator store apply, and {}.",
                 archives ? "backups start by themselves" : "deploy again"

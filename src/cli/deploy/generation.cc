@@ -203,7 +203,8 @@ Result<void> import_compose_project(
     auto converted = convert_compose_project(
         context, api, directory, out.is_new ? "" : out.file.text, out.options, project
     );
-    if (!converted && is_git_push(context) && converted.error().message.contains("-port")) {
+    if (!converted && is_git_push(context) &&
+        converted.error().reason == ErrorReason::PortChoiceNeeded) {
         converted.error().message += ", and commit the job file that deploy -output prints";
     }
     NL_TRY_VOID(converted);

@@ -4,6 +4,7 @@
 #include "cli/deploy/deploy_output.h"
 #include "cli/requests/wait.h"
 #include "io/curl_handle.h"
+#include "request/remote_errors.h"
 
 #include <set>
 
@@ -62,7 +63,9 @@ UrlProbe probe_published_url(const std::string& url, const std::string& address)
     if (result == CURLE_SSL_CONNECT_ERROR) {
         return {true, curl.error_text(result)};
     }
-    if (status == 502 || status == 503 || (status == 404 && body.contains("is published"))) {
+    const bool is_unpublished =
+        status == 404 && request::received_reason("", body) == ErrorReason::SiteNotPublished;
+    if (status == 502 || status == 503 || is_unpublished) {
         return {true, fmt::format("status {}: {}", status, last_lines(body, 1))};
     }
     const char* redirect = nullptr;

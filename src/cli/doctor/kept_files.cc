@@ -22,6 +22,7 @@ void check_kept_files(const std::string& name, const std::string& path, DoctorRe
         const std::string directory =
             fmt::format("{}/{}/{}", path, backup::kKeptFilesDirectory, entry);
         const auto names_it = [&](const model::NodeProblem& one) {
+            // Only formats text: a directory is not reported twice.
             return one.message.contains(directory) || one.fix.contains(directory);
         };
         if (std::ranges::any_of(report.problems, names_it)) {

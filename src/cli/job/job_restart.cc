@@ -7,6 +7,7 @@
 #include "cli/requests/lookup.h"
 #include "cli/requests/reschedule.h"
 #include "cli/requests/wait.h"
+#include "model/stored_phrases.h"
 #include "outcome/restart_sequence.h"
 
 #include <algorithm>
@@ -821,7 +822,7 @@ Result<int> report_rolling_restart(
     const Context& context, Api& api, Doc restart, const outcome::RestartedJob& selected
 ) {
     const std::string& job = selected.id;
-    if (const std::string why = restart["StatusDescription"].text(); why.starts_with("it cannot go on")) {
+    if (const std::string why = restart["StatusDescription"].text(); model::is_stuck_restart(why)) {
         return failure(
             "The restart did not finish: {1}\nTo see why: {0} job status {2}\nTo replace failed "
             "instances: {0} job eval -force-reschedule {2}",

@@ -87,12 +87,10 @@ Result<int> run_job_run(Context& context) {
     }
     const auto answer = api->put({"jobs"}, {}, register_request(context, std::move(source)));
     if (!answer) {
-        const std::string& message = answer.error().message;
-        const std::size_t conflict = message.find("Enforcing job modify index");
-        if (conflict == std::string::npos) {
-            return failure("Error submitting job: {}", message);
+        if (answer.error().reason != ErrorReason::JobIndexConflict) {
+            return failure("Error submitting job: {}", answer.error().message);
         }
-        context.ui().error(message.substr(conflict, message.rfind(')') - conflict));
+        context.ui().error(response_text(answer.error()));
         return failure("Job not updated");
     }
     const Doc reply(*answer);

@@ -91,9 +91,8 @@ Result<std::set<std::string>> passing_checks(Api& api, Doc group, const std::str
 
 bool is_lost_response(const Error& error) {
     // An agent reports a failed restart with status 500, and its own time limit with 504.
-    const bool is_from_agent = error.message.contains("response code: 500") ||
-                               error.message.contains("response code: 429") ||
-                               error.message.contains("the restart goes on");
+    const bool is_from_agent = error.http_status == 500 || error.http_status == 429 ||
+                               error.reason == ErrorReason::RestartContinues;
     return is_temporary(error) && !is_from_agent;
 }
 
@@ -199,8 +198,7 @@ std::string read_check_problem(Api& api, Doc versions, const outcome::Allocation
 
 bool is_node_connected(Api& api, const std::string& alloc) {
     const auto response = api.probe({"client", "allocation", alloc, "checks"});
-    return response || !(response.error().message.contains("is not connected") ||
-                         response.error().message.contains("the connection to node"));
+    return response || response.error().reason != ErrorReason::NodeNotConnected;
 }
 
 Result<outcome::Outcome> poll_restart_judge(

@@ -151,7 +151,7 @@ Result<bool> is_node_unreachable(Api& api, const std::string& node) {
     }
     const Error& error = stats.error();
     if (error.code == ErrorCode::Unavailable || error.code == ErrorCode::PermissionDenied ||
-        error.message.contains("No cluster leader")) {
+        error.reason == ErrorReason::NoLeader) {
         return failure_of(error, "cannot find out whether the node responds");
     }
     return true;

@@ -116,7 +116,7 @@ Result<int> run_operator_api(Context& context) {
             }
             return 0;
         }
-        if (done.error().message.starts_with("Unexpected response code")) {
+        if (done.error().http_status != 0) {
             const auto again = api->exchange(method, path, query, {}, headers);
             if (again) {
                 context.env().out(again->body);

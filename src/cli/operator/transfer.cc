@@ -58,9 +58,8 @@ bool has_same_user_fields(const Value& a, const Value& b) {
 
 /// A feature that is disabled or missing from the edition has no objects.
 bool is_absent_feature(const Error& error) {
-    // Nomad has no status code for disabled ACLs, only this fixed response.
     return error.code == ErrorCode::NotFound || error.code == ErrorCode::Unimplemented ||
-           error.message.ends_with("ACL support disabled)");
+           error.reason == ErrorReason::AclDisabled;
 }
 
 Result<Value::List> list_of(Api& api, const std::string& path, Query query = {}) {

@@ -4,7 +4,7 @@
 #include "cli/flags.h"
 #include "cli/requests/older_servers.h"
 #include "cli/requests/quorum.h"
-#include "io/http/client.h"
+#include "request/remote_errors.h"
 #include "telemetry/traces/tracer.h"
 
 #include <algorithm>
@@ -18,13 +18,28 @@ namespace {
 constexpr Duration kFirstRetryPause = milliseconds(100);
 constexpr Duration kRetryPauseMax = seconds(1);
 
+ErrorReason reason_of_reply(const HttpReply& reply) {
+    return request::received_reason(reply.header(request::kReasonHeader), reply.body);
+}
+
+Error error_of_reply(ErrorCode code, const HttpReply& reply, std::string_view text) {
+    return {
+        .code = code,
+        .message = fmt::format("Unexpected response code: {} ({})", reply.status, text),
+        .reason = reason_of_reply(reply),
+        .http_status = static_cast<unsigned short>(reply.status)
+    };
+}
+
 bool is_server_failure(const HttpReply& reply) {
     // As in Nomad, these errors of the request itself also have status 500.
-    constexpr std::array kPermanent{"UUID", "No path to region", "no such file or directory"};
+    constexpr std::array kPermanent{
+        ErrorReason::MalformedId, ErrorReason::UnknownRegion, ErrorReason::NoSuchFile
+    };
     // The health report of an unhealthy cluster has status 429 too, but it is an answer.
     const bool is_rate_limited = reply.status == 429 && !reply.body.starts_with('{');
     return (is_rate_limited || (reply.status >= 500 && reply.status != 501)) &&
-           std::ranges::none_of(kPermanent, [&](const char* text) { return reply.body.contains(text); });
+           std::ranges::count(kPermanent, reason_of_reply(reply)) == 0;
 }
 
 Error status_error(const HttpReply& reply) {
@@ -46,7 +61,7 @@ Error status_error(const HttpReply& reply) {
     } else if (is_server_failure(reply)) {
         code = ErrorCode::Aborted;
     }
-    return {code, fmt::format("Unexpected response code: {} ({})", reply.status, text)};
+    return error_of_reply(code, reply, text);
 }
 
 }  // namespace
@@ -62,11 +77,14 @@ std::string api_path(std::initializer_list<std::string_view> segments) {
 
 Result<HttpReply> expect_ok(Result<HttpReply> reply) {
     if (reply && reply->status != 200) {
-        return fail(
-            ErrorCode::Internal, "Unexpected response code: {} ({})", reply->status, reply->body
-        );
+        return std::unexpected(error_of_reply(ErrorCode::Internal, *reply, reply->body));
     }
     return reply;
+}
+
+std::string response_text(const Error& error) {
+    const std::size_t begin = error.message.find('(') + 1;
+    return error.message.substr(begin, error.message.rfind(')') - begin);
 }
 
 std::string HttpReply::header(std::string_view lower_case_name) const {
@@ -150,25 +168,18 @@ std::string Api::cure(const Error& error) const {
     if (settings_.address.find("://") == std::string::npos && !settings_.address.empty()) {
         return "; " + no_scheme(settings_.address);
     }
-    struct Cure {
-        std::string_view trouble;
-        const char* text;
-    };
-    constexpr std::array<Cure, 4> kCures{{
-        {"cannot connect to", " (is an agent running? Set its address with -address or NOMAD_ADDR)"
-        },
-        {io::http::kUnknownAuthority, " (set the CA certificate with -ca-cert or NOMAD_CACERT)"},
-        {io::http::kNotForName,
-         " (set the expected name with -tls-server-name or NOMAD_TLS_SERVER_NAME)"},
-        {io::http::kWantsCertificate,
-         " (set -client-cert and -client-key, or NOMAD_CLIENT_CERT and NOMAD_CLIENT_KEY)"},
-    }};
-    for (const Cure& item : kCures) {
-        if (error.message.find(item.trouble) != std::string::npos) {
-            return item.text;
-        }
+    switch (error.reason) {
+        case ErrorReason::CannotConnect:
+            return " (is an agent running? Set its address with -address or NOMAD_ADDR)";
+        case ErrorReason::UntrustedAuthority:
+            return " (set the CA certificate with -ca-cert or NOMAD_CACERT)";
+        case ErrorReason::WrongServerName:
+            return " (set the expected name with -tls-server-name or NOMAD_TLS_SERVER_NAME)";
+        case ErrorReason::ClientCertificateRequired:
+            return " (set -client-cert and -client-key, or NOMAD_CLIENT_CERT and NOMAD_CLIENT_KEY)";
+        default:
+            return "";
     }
-    return "";
 }
 
 Error Api::refusal(const HttpReply& reply) {
@@ -176,7 +187,7 @@ Error Api::refusal(const HttpReply& reply) {
     if (reply.status == 403) {
         error.message += why_denied();
     }
-    if (reply.status == 500 && reply.body.contains("No cluster leader")) {
+    if (reply.status == 500 && error.reason == ErrorReason::NoLeader) {
         const std::string explanation = explain_lost_quorum(*this);
         error.message += explanation.empty() ? "" : "\n" + explanation;
     }

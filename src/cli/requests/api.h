@@ -3,6 +3,7 @@
 // region, namespace and token added, answers decoded to Value, failures worded as Nomad's users
 // know them. It remembers the last answer's index and next-page token.
 
+#include "base/error_reason.h"
 #include "base/percent_encoding.h"
 #include "base/value.h"
 #include "cli/environment.h"
@@ -50,6 +51,10 @@ Headers call_headers(const ApiSettings& settings);
 
 /// For a reply of `Api::exchange`. Errors: "Unexpected response code: …" unless it is 200.
 Result<HttpReply> expect_ok(Result<HttpReply> reply);
+
+/// Returns the body of the response that an error of `Api` was made from, for a command that words
+/// the failure as the server does.
+std::string response_text(const Error& error);
 
 /// Sorts a list by CreateIndex.
 void sort_newest_first(Value& answer);

@@ -263,7 +263,7 @@ Result<Value::List> find_all_by_id(
     const auto answer = api.get_newest_first({name.list}, query);
     const bool is_hex =
         typed.find_first_not_of("0123456789abcdefABCDEF-") == std::string_view::npos;
-    if (!answer && !is_hex && answer.error().message.find("UUID") != std::string::npos) {
+    if (!answer && !is_hex && answer.error().reason == ErrorReason::MalformedId) {
         // Often a job's name, and no help to hear of bytes in an UUID.
         const bool by_job = std::ranges::any_of(context.command().flags, [](const FlagSpec& spec) {
             return spec.name == "job" && spec.kind == FlagKind::Bool;

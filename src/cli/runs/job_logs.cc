@@ -13,8 +13,8 @@
 #include "cli/submit/read_submission.h"
 #include "cli/usage/usage_errors.h"
 #include "model/answers/item_responses.h"
-#include "model/deleted_logs.h"
 #include "model/log_position.h"
+#include "request/remote_errors.h"
 
 #include <algorithm>
 #include <charconv>
@@ -258,10 +258,12 @@ public:
         if (names_.has_several_tasks(allocation) || frame["GroupTasks"].integer() > 1) {
             partial.source += "/" + frame["Task"].text();
         }
-        if (const std::string error = frame["Error"].text(); error.contains("Unknown allocation")) {
+        const std::string error = frame["Error"].text();
+        // A frame has no field for the reason.
+        const ErrorReason reason = request::received_reason("", error);
+        if (reason == ErrorReason::UnknownAllocation || reason == ErrorReason::LogsDeleted) {
             has_error_ = true;
-            (error.contains(model::kLogsDeletedPhrase) ? deleted_logs_ : without_logs_)
-                .insert(allocation);
+            (reason == ErrorReason::LogsDeleted ? deleted_logs_ : without_logs_).insert(allocation);
         } else if (!error.empty()) {
             has_error_ = true;
             warn_once(fmt::format(

@@ -61,6 +61,7 @@ void print_changes(
     for (const model::StepInfo& step : run.steps) {
         const std::string& state = step.state;
         const std::string& why = step.why;
+        // Only formats text: a wait for another job gets a line of its own.
         const bool waits_elsewhere = state == "waiting" && why.starts_with("waits for ");
         const std::string now = state + step_progress(step) + (waits_elsewhere ? why : "");
         std::string& known = seen[step.name];

@@ -35,7 +35,7 @@ Result<void> update_time_limit(
     const Result<Value> reply =
         api.put({"job", job.id, "time-limit"}, {{"namespace", job.namespace_}}, body);
     // Older servers take the path for the ID of a job that the body lacks.
-    if (!reply && reply.error().message.contains("Job must be specified")) {
+    if (!reply && reply.error().reason == ErrorReason::JobMissing) {
         return failure("the servers are too old to change a time limit: upgrade them");
     }
     NL_TRY_VOID(reply);

@@ -288,7 +288,7 @@ Result<int> register_submitted_job(
     const Result<Value> response = api.put({"jobs"}, {}, std::move(request));
     // A member may not read the feature level, and older servers name only the key that they
     // refuse.
-    if (!response && response.error().message.contains(model::kMaxFailuresMeta)) {
+    if (!response && response.error().reason == ErrorReason::FailureLimitUnknown) {
         return failure("{}", kFailureLimitIsUnknown);
     }
     NL_TRY_OR(

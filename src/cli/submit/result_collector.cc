@@ -75,7 +75,7 @@ Result<ResultCollector::Listing> ResultCollector::list() {
     const auto files = api_.get({"job", job_, "outputs"}, {{"all", "true"}});
     Listing out;
     if (!files) {
-        return files.error().message.contains(model::kOutputsUnreachable)
+        return files.error().reason == ErrorReason::OutputsUnreachable
                    ? Result<Listing>(out)
                    : std::unexpected(files.error());
     }

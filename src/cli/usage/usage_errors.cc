@@ -279,6 +279,7 @@ int report_flag_error(
     for (const std::string& word : own_flag_words(command, specs, words)) {
         const std::string name = listed_flag_name(command.path, word);
         // A declared flag can have another tool's kind of value, as in -tail=100.
+        // Only formats text: this adds advice to it.
         const bool is_wrong =
             find_flag(specs, name) == nullptr || error.starts_with("flag -" + name + " ");
         const std::string_view advice = is_wrong ? advice_for_word(command.path, name) : "";
@@ -290,6 +291,7 @@ int report_flag_error(
         given.push_back(advice);
         line_count += size;
         // The table knows better than a similar spelling.
+        // Only formats text: this removes the guess.
         if (const std::size_t guess = error.find("; did you mean");
             guess != std::string::npos && error.contains(": -" + flag_name(word) + ";")) {
             error.erase(guess);

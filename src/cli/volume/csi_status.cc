@@ -241,7 +241,7 @@ Result<int> show_external_volumes(const Context& context, Api& api) {
         }
         std::vector<Row> rows{{"External ID", "Condition", "Nodes"}};
         const auto listed = add_external_rows(rows, api, plugin["ID"].text());
-        if (!listed && !listed.error().message.contains("does not support")) {
+        if (!listed && listed.error().reason != ErrorReason::Unsupported) {
             context.error(
                 "Error querying CSI external volumes for plugin \"{}\": {}",
                 plugin["ID"].text(),

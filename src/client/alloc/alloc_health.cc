@@ -47,6 +47,7 @@ HealthWatch::Seen AllocRunner::seen_health(const RunnerContext& c) const {
 
 std::string AllocRunner::why_unhealthy(const HealthWatch& watch) const {
     const std::string failing = services_.checks().first_failing();
+    // Only formats text: this adds the failing check to it.
     return !failing.empty() && watch.why().starts_with("Services not healthy")
                ? fmt::format("{}: {}", watch.why(), failing)
                : watch.why();

@@ -1,6 +1,7 @@
 // Restarts an allocation's tasks on request: takes traffic from their services, waits for the
 // shutdown delays, stops the tasks, starts them in lifecycle order, and only then gives the result.
 #include "base/check.h"
+#include "base/error_reason.h"
 #include "base/in_progress.h"
 #include "client/alloc/alloc_runner.h"
 #include "client/lifecycle/task_events.h"
@@ -243,6 +244,7 @@ void AllocRunner::watch_restart(RunnerContext& c) {
             finish_restart(
                 c,
                 fail(
+                    ErrorReason::RestartContinues,
                     ErrorCode::Timeout,
                     "the restart goes on, but has taken more than {} and still waits for {}",
                     to_string(restart_.start_limit),

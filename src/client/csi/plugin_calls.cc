@@ -1,5 +1,7 @@
 #include "client/csi/plugin_calls.h"
 
+#include "request/remote_errors.h"
+
 #include <algorithm>
 #include <utility>
 
@@ -20,6 +22,7 @@ void respond_to_server(
     } else {
         end.error = static_cast<std::uint64_t>(response.error().code) + 1;
         end.message = response.error().message;
+        end.reason = request::reason_name(response.error().reason);
     }
     c.out.send.emplace_back().call_end = std::move(end);
 }

@@ -45,9 +45,6 @@ struct VaultAuth {
 /// Extracts the token from a response. It is empty if the response has none.
 VaultAuth read_vault_auth(const expr::Dyn& body);
 
-/// Returns a suggested fix for a rejected login, or "" if none is known.
-std::string_view login_advice(std::string_view why);
-
 /// A field of an object; nil where it is missing.
 expr::Dyn dyn_field(const expr::Dyn& object, std::string_view name);
 /// Reads a field as a duration in seconds.

@@ -4,6 +4,7 @@
 #include "base/percent_encoding.h"
 #include "expr/template/template_functions.h"
 #include "model/job/change_modes.h"
+#include "request/vault_messages.h"
 
 #include <algorithm>
 #include <utility>
@@ -206,7 +207,7 @@ void VaultToken::handle_login(RunnerContext& c, const VaultResponse& response) {
     if (response.verdict != VaultOutcome::Good || auth.token.empty()) {
         const std::string why =
             response.why.empty() ? "Vault's login response does not contain a token" : response.why;
-        const std::string_view advice = login_advice(why);
+        const std::string_view advice = request::vault_login_advice(why);
         fail_login(c, fmt::format("{}{}{}", why, advice.empty() ? "" : "; ", advice));
         return;
     }

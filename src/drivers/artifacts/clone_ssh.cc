@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "drivers/artifacts/as_nobody.h"
+#include "drivers/artifacts/ssh_messages.h"
 #include "io/files.h"
 #include "io/url.h"
 
@@ -78,7 +79,7 @@ Result<void> CloneSsh::write_for_program(const std::string& name, const Bytes& t
 }
 
 Error CloneSsh::explain(Error error) const {
-    if (error.message.find("Host key verification failed") != std::string::npos) {
+    if (reason_of_ssh_error(error.message) == ErrorReason::UnknownHostKey) {
         error.message += fmt::format(
             " (add the host key to one of this node's known hosts files: /etc/ssh/ssh_known_hosts "
             "and {})",

@@ -1,5 +1,6 @@
 #include "drivers/containerd/exec.h"
 
+#include "drivers/containerd/runtime_messages.h"
 #include "drivers/oci/oci_files.h"
 #include "drivers/processes/exec_input.h"
 #include "io/clock.h"
@@ -260,8 +261,7 @@ Result<std::unique_ptr<client::ExecProcess>> start_containerd_exec(
         }
         static_cast<void>(remove_bundle_tree(mine));
         Error error = std::move(begun.error());
-        if (error.message.find("executable file not found") != std::string::npos ||
-            error.message.find("no such file or directory") != std::string::npos) {
+        if (reason_of_runtime_error(error.message) == ErrorReason::CommandNotFound) {
             return fail(
                 ErrorCode::NotFound, "command \"{}\" was not found in the task", spec.command.front()
             );

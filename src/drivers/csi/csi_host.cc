@@ -1,5 +1,6 @@
 #include "drivers/csi/csi_host.h"
 
+#include "base/error_reason.h"
 #include "drivers/csi/csi_messages.h"
 #include "drivers/files/task_paths.h"
 #include "io/files.h"
@@ -229,13 +230,15 @@ Result<Bytes> CsiHost::exchange(
         const std::scoped_lock lock(mutex_);
         active_clients_.erase(&client);
     }
-    if (response || response.error().message.find(socket) == std::string::npos) {
-        return response;
+    // gRPC's own messages would name the descriptor.
+    const ErrorReason reason = response ? ErrorReason::None : response.error().reason;
+    if (reason == ErrorReason::NoResponse) {
+        return fail(ErrorCode::Timeout, "the plugin did not respond within {}", to_string(timeout));
     }
-    const ErrorCode code = response.error().code;
-    return code == ErrorCode::Timeout
-               ? fail(code, "the plugin did not respond within {}", to_string(timeout))
-               : fail(code, "the plugin is not listening on its socket");
+    if (reason == ErrorReason::CannotConnect) {
+        return fail(ErrorCode::Unavailable, "the plugin is not listening on its socket");
+    }
+    return response;
 }
 
 void detach_mounts_below(const std::string& directory) {

@@ -1,5 +1,6 @@
 #include "drivers/csi/csi_messages.h"
 
+#include "base/error_reason.h"
 #include "csi.pb.h"
 #include "model/csi_use.h"
 
@@ -435,7 +436,11 @@ Result<CsiAnswer> call_plugin(const CsiRequest& request, const CsiExchange& exch
         case CsiMethod::AwaitUnmounted:
             break;
     }
-    return fail(ErrorCode::Unimplemented, "this node does not support the requested CSI operation");
+    return fail(
+        ErrorReason::Unsupported,
+        ErrorCode::Unimplemented,
+        "this node does not support the requested CSI operation"
+    );
 }
 
 Result<model::CSIInfo> probe_plugin(const client::ProbePlugin& probe, const CsiExchange& exchange) {

@@ -1,7 +1,8 @@
 #include "drivers/engine/advice.h"
 
-#include "base/error.h"
+#include "base/letters.h"
 
+#include <algorithm>
 #include <string_view>
 
 namespace nl::drivers {
@@ -55,6 +56,35 @@ std::string with_advice(const std::string& message) {
         }
     }
     return message;
+}
+
+ErrorReason reason_of_create_error(const Error& error) {
+    // Podman returns HTTP 500 for a name conflict.
+    if (error.code == ErrorCode::Conflict || error.message.contains("already in use")) {
+        return ErrorReason::NameTaken;
+    }
+    return error.message.contains("uplicate mount point") ? ErrorReason::DuplicateMount
+                                                          : ErrorReason::None;
+}
+
+ErrorReason reason_of_pull_error(const Error& error) {
+    const std::string said = lower_case(error.message);
+    const auto has_any = [&](std::initializer_list<std::string_view> phrases) {
+        return std::ranges::any_of(phrases, [&](std::string_view one) {
+            return said.contains(one);
+        });
+    };
+    // The containerd image store says "failed to authorize" for any failure of a token service.
+    const bool is_outage = has_any({": 500 ", ": 502 ", ": 503 ", ": 504 ", ": 429 ", "dial tcp"});
+    const bool names_login = has_any(
+        {"denied", "authoriz", "authenticat", "forbidden", "basic auth", "username", "401", "403"}
+    );
+    const bool is_refused = error.code == ErrorCode::PermissionDenied ||
+                            (error.code != ErrorCode::Cancelled && names_login);
+    if (is_refused && !is_outage) {
+        return ErrorReason::LoginRefused;
+    }
+    return error.message.contains("authoriz") ? ErrorReason::TokenServiceFailed : ErrorReason::None;
 }
 
 }  // namespace nl::drivers

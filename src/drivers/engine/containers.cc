@@ -2,6 +2,7 @@
 
 #include "base/percent_encoding.h"
 #include "base/value_access.h"
+#include "drivers/engine/advice.h"
 #include "io/clock.h"
 #include "io/log.h"
 #include "wire/value_json.h"
@@ -25,12 +26,6 @@ constexpr Duration kEventsTimeout = seconds(5);
 std::string label_filter(const std::string& label) {
     return percent_encode(wire::write_json(Value(Value::Map{{"label", Value::List{Value(label)}}}))
     );
-}
-
-/// Podman returns HTTP 500 for a name conflict.
-bool is_name_taken(const Error& error) {
-    return error.code == ErrorCode::Conflict ||
-           error.message.find("already in use") != std::string::npos;
 }
 
 }  // namespace
@@ -59,7 +54,8 @@ Result<std::string> Containers::create(
             return text_at(*made, {"Id"});
         }
         Error& error = made.error();
-        if (is_name_taken(error) && attempt < attempts) {
+        error.reason = reason_of_create_error(error);
+        if (error.reason == ErrorReason::NameTaken && attempt < attempts) {
             NL_TRY(std::string same, resolve_name_conflict(plan, task, stop));
             if (!same.empty()) {
                 return same;
@@ -69,8 +65,7 @@ Result<std::string> Containers::create(
             continue;
         }
         // A retry may succeed if the image was just removed or another node still has the volume.
-        if (error.code == ErrorCode::NotFound ||
-            error.message.find("uplicate mount point") != std::string::npos) {
+        if (error.code == ErrorCode::NotFound || error.reason == ErrorReason::DuplicateMount) {
             error.code = ErrorCode::Unavailable;
         }
         error.message = "Failed to create container: " + error.message;

@@ -105,8 +105,7 @@ Result<std::string> EngineDriver::acquire_image(
         // The registry could only have sent the same image again. But without a grant, an earlier
         // release may have pulled it with another job's login, which a token service would check.
         uses_local = !acquired && !local.empty() && !grants_.is_restricted(local) &&
-                     !is_refused_login(acquired.error()) &&
-                     !acquired.error().message.contains("authoriz");
+                     reason_of_pull_error(acquired.error()) == ErrorReason::None;
     }
     if (uses_local) {
         plan.image = local;

@@ -1,9 +1,10 @@
 // What a task becomes at an engine, what it is refused, and logs read back exactly once.
 
 #include "base/value_access.h"
-#include "drivers/engine/options/container_network.h"
+#include "drivers/engine/advice.h"
 #include "drivers/engine/images.h"
 #include "drivers/engine/logs.h"
+#include "drivers/engine/options/container_network.h"
 #include "drivers/engine/options/create.h"
 #include "drivers/fingerprint/cpu.h"
 #include "drivers/network/cni.h"
@@ -447,8 +448,37 @@ TEST_F(EngineTest, ARefusedLoginIsToldByWordsWhateverTheStatus) {
         {{ErrorCode::Cancelled, "cancelled"}, false},
     };
     for (const auto& [error, refused] : cases) {
-        EXPECT_EQ(is_refused_login(error), refused) << error.message;
+        EXPECT_EQ(reason_of_pull_error(error) == ErrorReason::LoginRefused, refused)
+            << error.message;
     }
+    EXPECT_EQ(
+        reason_of_pull_error(
+            {ErrorCode::Unavailable,
+             "failed to authorize: GET http://r/token: 503 Service Unavailable"}
+        ),
+        ErrorReason::TokenServiceFailed
+    );
+}
+
+TEST(EngineMessages, FailuresToCreateAContainer) {
+    const auto reason = [](int status, const std::string& message) {
+        return reason_of_create_error(engine_error(status, R"({"message":")" + message + R"("})"));
+    };
+    EXPECT_EQ(
+        reason(
+            409, R"(Conflict. The container name \"/web\" is already in use by container \"5f\".)"
+        ),
+        ErrorReason::NameTaken
+    );
+    EXPECT_EQ(
+        reason(
+            500,
+            R"(container create: creating container storage: the container name \"web\" is already in use by 5f. You have to remove that container to be able to reuse that name: that name is already in use)"
+        ),
+        ErrorReason::NameTaken
+    );
+    EXPECT_EQ(reason(400, "Duplicate mount point: /data"), ErrorReason::DuplicateMount);
+    EXPECT_EQ(reason(404, "No such image: web:1"), ErrorReason::None);
 }
 
 TEST_F(EngineTest, CallsMayTakeAsLongAsUnderNomad) {

@@ -59,31 +59,6 @@ EngineRequest pull_request(Engine engine, const ContainerPlan& plan, const Regis
     return out;
 }
 
-bool is_refused_login(const Error& error) {
-    constexpr std::string_view kWords[] = {
-        "denied",
-        "unauthorized",
-        "authoriz",
-        "authenticat",
-        "forbidden",
-        "basic auth",
-        "username",
-        "401",
-        "403"
-    };
-    const std::string said = lower_case(error.message);
-    // The containerd image store says "failed to authorize" for any failure of a token service.
-    constexpr std::string_view kOutages[] = {": 500 ", ": 502 ", ": 503 ", ": 504 ", ": 429 ", "dial tcp"};
-    if (std::ranges::any_of(kOutages, [&](std::string_view words) { return said.contains(words); })) {
-        return false;
-    }
-    return error.code == ErrorCode::PermissionDenied ||
-           (error.code != ErrorCode::Cancelled &&
-            std::ranges::any_of(kWords, [&](std::string_view word) {
-                return said.find(word) != std::string::npos;
-            }));
-}
-
 /// Reads what an engine tells while it pulls: a JSON object a line.
 class Images::Progress {
 public:
@@ -324,7 +299,8 @@ Result<std::string> Images::pull(
     }
     tell(pull, "Downloading image");
     Result<std::string> done = pull_as(plan, *login, pull, stop);
-    if (!done && plan.auth_soft_fail && !login->empty() && is_refused_login(done.error())) {
+    if (!done && plan.auth_soft_fail && !login->empty() &&
+        reason_of_pull_error(done.error()) == ErrorReason::LoginRefused) {
         tell(pull, "The registry rejected the credentials; retrying without credentials");
         done = pull_as(plan, {}, pull, stop);
     }

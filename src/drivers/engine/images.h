@@ -20,9 +20,6 @@ namespace nl::drivers {
 
 /// What an engine is asked for to pull the plan's image.
 EngineRequest pull_request(Engine engine, const ContainerPlan& plan, const RegistryLogin& login);
-/// Whether a pull failed because of the login, so that one without may succeed. Engines answer this
-/// with several statuses, and within the stream of one that began well; the registry's words tell.
-bool is_refused_login(const Error& error);
 
 class Images {
 public:

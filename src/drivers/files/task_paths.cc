@@ -1,5 +1,6 @@
 #include "drivers/files/task_paths.h"
 
+#include "base/error_reason.h"
 #include "drivers/files/confined_open.h"
 #include "drivers/users.h"
 #include "env/task_files.h"
@@ -30,10 +31,11 @@ std::unexpected<Error> from_errno(const std::string& what, int error) {
     }
     if (error == ENOENT) {
         // In Go's words: clients look for them.
-        return fail(code, "{}: no such file or directory", what);
+        return fail(ErrorReason::NoSuchFile, code, "{}: no such file or directory", what);
     }
+    const ErrorReason reason = error == ENOTDIR ? ErrorReason::NotADirectory : ErrorReason::None;
     return fail(
-        code, "{}: {}", what, std::strerror(error)
+        reason, code, "{}: {}", what, std::strerror(error)
     );  // NOLINT(concurrency-mt-unsafe): glibc's is safe.
 }
 

@@ -1,6 +1,7 @@
 #include "drivers/processes/command.h"
 
 #include "drivers/processes/program_file.h"
+#include "drivers/processes/supervisor_messages.h"
 #include "drivers/users.h"
 #include "io/program_lookup.h"
 
@@ -133,10 +134,10 @@ void set_log_files(const client::TaskSpec& task, supervisor::SpawnSpec& spec) {
 }
 
 std::string explain_spawn(const supervisor::SpawnSpec& spec, std::string_view message) {
-    const std::string* path =
-        message.find("working directory") != std::string_view::npos     ? &spec.cwd
-        : message.find("execute the command") != std::string_view::npos ? &spec.path
-                                                                        : nullptr;
+    const ErrorReason reason = reason_of_spawn_error(message);
+    const std::string* path = reason == ErrorReason::DirectoryNotEntered ? &spec.cwd
+                              : reason == ErrorReason::CommandNotStarted ? &spec.path
+                                                                         : nullptr;
     if (path == nullptr || !path->starts_with('/')) {
         return "";
     }

@@ -2,6 +2,7 @@
 
 #include "io/grpc/batch_queue_wire.h"
 #include "io/internal/client_stream.h"
+#include "io/internal/grpc_messages.h"
 #include "io/internal/grpc_support.h"
 #include "scheduler.grpc.pb.h"
 
@@ -195,13 +196,10 @@ private:
 }  // namespace
 
 std::string redirect_target(std::string_view message) {
-    constexpr std::string_view kBefore = "Not the leader. Try ";
-    const auto at = message.find(kBefore);
-    if (at == std::string_view::npos) {
+    const std::string_view rest = leader_in_grpc_status(message);
+    if (rest.empty()) {
         return {};
     }
-    std::string_view rest = message.substr(at + kBefore.size());
-    rest = rest.substr(0, rest.find_first_of(" \t\r\n,"));
     bool is_https = false;
     return parse_address(std::string(rest), is_https).value_or(std::string());
 }

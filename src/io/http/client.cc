@@ -1,6 +1,8 @@
 #include "io/http/client.h"
 
 #include "base/check.h"
+#include "base/error_reason.h"
+#include "base/failure.h"
 #include "base/letters.h"
 #include "io/http/internal/byte_stream.h"
 #include "io/http/url.h"
@@ -111,6 +113,11 @@ struct HttpClient::Core {
     }
     /// OpenSSL's reason in words that say which side is to be changed.
     Error tls_error(std::string_view what, const ErrorCodeAsio& ec) const {
+        const Error wants_certificate{
+            .code = ErrorCode::Unavailable,
+            .message = fmt::format("{} requires a client certificate", shown()),
+            .reason = ErrorReason::ClientCertificateRequired
+        };
         std::string text;
         switch (ERR_GET_REASON(static_cast<unsigned long>(ec.value()))) {
             case SSL_R_WRONG_VERSION_NUMBER:
@@ -119,21 +126,21 @@ struct HttpClient::Core {
                     fmt::format("{} does not use TLS; use an http:// address", shown());
                 break;
             case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
-                text = fmt::format("{} {}", shown(), kWantsCertificate);
-                break;
+                return wants_certificate;
             case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
             case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
             case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
             case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
             case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
-                text = options.tls.cert_file.empty()
-                           ? fmt::format("{} {}", shown(), kWantsCertificate)
-                           : fmt::format(
-                                 "{} rejected the client certificate {}: {}",
-                                 shown(),
-                                 options.tls.cert_file,
-                                 ec.message()
-                             );
+                if (options.tls.cert_file.empty()) {
+                    return wants_certificate;
+                }
+                text = fmt::format(
+                    "{} rejected the client certificate {}: {}",
+                    shown(),
+                    options.tls.cert_file,
+                    ec.message()
+                );
                 break;
             default:
                 text = fmt::format("{} {}: {}", what, shown(), ec.message());
@@ -142,16 +149,21 @@ struct HttpClient::Core {
     }
     /// What a server that says nothing at all most likely is.
     Error silent() const {
-        std::string why;
-        if (address.scheme == Scheme::Http) {
-            why = "; if it uses TLS, use an https:// address";
-        } else if (address.scheme == Scheme::Https && options.tls.cert_file.empty()) {
-            why = fmt::format("; it has just stopped, or it {}", kWantsCertificate);
-        }
-        return {
+        Error error{
             ErrorCode::Unavailable,
-            fmt::format("{} closed the connection without a response{}", shown(), why)
+            fmt::format("{} closed the connection without a response", shown())
         };
+        if (address.scheme == Scheme::Http) {
+            error.message += "; if it uses TLS, use an https:// address";
+        } else if (address.scheme == Scheme::Https && options.tls.cert_file.empty()) {
+            error.message += "; it has just stopped, or it requires a client certificate";
+            error.reason = ErrorReason::ClientCertificateRequired;
+        }
+        return error;
+    }
+    static std::unexpected<Error> not_connected(Error error) {
+        error.reason = ErrorReason::CannotConnect;
+        return std::unexpected(std::move(error));
     }
     Error timed_out(std::string_view what) const {
         return {ErrorCode::Timeout, fmt::format("{} {}: timed out", what, shown())};
@@ -170,7 +182,7 @@ struct HttpClient::Core {
             internal::Local::socket socket(io);
             socket.connect(internal::Local::endpoint(address.path), failed);
             if (failed) {
-                return std::unexpected(broken("cannot connect to", failed));
+                return not_connected(broken("cannot connect to", failed));
             }
             stream = internal::local_stream(std::move(socket));
             return {};
@@ -188,10 +200,10 @@ struct HttpClient::Core {
             ErrorCodeAsio ignored;
             socket.close(ignored);
             run_until(ended, {});
-            return std::unexpected(timed_out("cannot connect to"));
+            return not_connected(timed_out("cannot connect to"));
         }
         if (failed) {
-            return std::unexpected(broken("cannot connect to", failed));
+            return not_connected(broken("cannot connect to", failed));
         }
         ErrorCodeAsio ignored;
         socket.set_option(asio::ip::tcp::no_delay(true), ignored);
@@ -209,13 +221,10 @@ struct HttpClient::Core {
             return std::unexpected(timed_out("TLS handshake with"));
         }
         if (failed) {
-            const std::string refusal = stream->refusal();
-            const Error error = refusal.empty()
-                                    ? broken("TLS handshake failed with", failed)
-                                    : Error{
-                                          ErrorCode::Unavailable,
-                                          fmt::format("cannot verify the identity of {}: {}", shown(), refusal)
-                                      };
+            const std::optional<Error> refusal = stream->refusal();
+            const Error error =
+                refusal ? failure_of(*refusal, "cannot verify the identity of " + shown()).error()
+                        : broken("TLS handshake failed with", failed);
             drop();
             return std::unexpected(error);
         }

@@ -19,11 +19,6 @@
 
 namespace nl::io::http {
 
-/// Words that failures of TLS carry, so that a caller can name the setting that mends each.
-inline constexpr std::string_view kUnknownAuthority = "an untrusted CA";
-inline constexpr std::string_view kNotForName = "not for the expected name";
-inline constexpr std::string_view kWantsCertificate = "requires a client certificate";
-
 struct ClientOptions {
     std::string address = "http://127.0.0.1:4646";
     TlsOptions tls;

@@ -4,8 +4,10 @@
 #include "io/grpc/frame.h"
 #include "io/grpc/grpc_transport.h"
 #include "io/internal/client_stream.h"
+#include "io/internal/grpc_messages.h"
 #include "io/internal/live_certificates.h"
 #include "io/log.h"
+#include "request/remote_errors.h"
 
 #include <google/protobuf/stubs/logging.h>
 #include <grpc/support/log.h>
@@ -220,6 +222,7 @@ ErrorCode error_code(::grpc::StatusCode code) {
 
 /// The last and most telling part of gRPC's nested connection errors.
 std::string_view shorten(std::string_view message) {
+    // Only formats text: this shortens it.
     const auto colon = message.rfind(": ");
     return colon == std::string_view::npos ? message : message.substr(colon + 2);
 }
@@ -360,16 +363,16 @@ Error to_error(const ::grpc::Status& status, const std::string& address) {
         if (code <= static_cast<unsigned>(ErrorCode::Internal)) {
             error.code = static_cast<ErrorCode>(code);
         }
+        error.reason = request::received_reason("", error.message);
         return error;
     }
-    if (error.code == ErrorCode::FailedPrecondition &&
-        error.message.starts_with("Not the leader")) {
+    error.reason = reason_of_grpc_status(error.code, error.message);
+    if (error.reason == ErrorReason::NoLeader) {
         error.code = ErrorCode::NotLeader;
-    } else if (error.code == ErrorCode::Unavailable &&
-               error.message.starts_with("failed to connect")) {
+    } else if (error.reason == ErrorReason::CannotConnect) {
         error.message =
             fmt::format("cannot reach the server at {}: {}", address, shorten(error.message));
-    } else if (error.code == ErrorCode::Timeout && error.message == "Deadline Exceeded") {
+    } else if (error.reason == ErrorReason::NoResponse) {
         error.message = fmt::format("the server at {} did not respond in time", address);
     }
     return error;

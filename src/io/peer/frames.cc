@@ -1,6 +1,7 @@
 #include "io/peer/frames.h"
 
 #include "base/check.h"
+#include "request/remote_errors.h"
 
 #include <algorithm>
 #include <cstring>
@@ -42,6 +43,8 @@ public:
         return bytes.empty() ? T{} : read_number<T>(bytes.data());
     }
     std::string text() { return std::string(take(number<std::uint16_t>())); }
+    /// Returns "" if the sender has left out this last field.
+    std::string optional_text() { return rest_.empty() ? "" : text(); }
     template <class T>
     Result<T> done(T value) const {
         if (is_short_) {
@@ -181,6 +184,9 @@ std::string encode_head(const EndHead& ending) {
     const Error& error = ending.result.error();
     put(out, static_cast<std::uint8_t>(static_cast<unsigned>(error.code) + 1));
     put_text(out, std::string_view(error.message).substr(0, kErrorMessageBytesMax));
+    if (const std::string reason = request::reason_name(error.reason); !reason.empty()) {
+        put_text(out, reason);
+    }
     return out;
 }
 
@@ -212,7 +218,9 @@ Result<EndHead> decode_end_head(BytesView head) {
     if (code == 0) {
         return fields.done(EndHead{});
     }
-    Error error{ErrorCode::Internal, fields.text()};
+    std::string message = fields.text();
+    Error error =
+        request::received_error(ErrorCode::Internal, std::move(message), fields.optional_text());
     // A code that only a later version has is an internal error here.
     if (code - 1U <= static_cast<unsigned>(ErrorCode::Internal)) {
         error.code = static_cast<ErrorCode>(code - 1);

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "model/deleted_logs.h"
 #include "model/node_problems.h"
+#include "request/remote_errors.h"
 #include "server/network/controller.h"
 #include "server/nodes/node_evals.h"
 #include "server/nodes/node_probes.h"
@@ -155,7 +156,13 @@ void NodeStreams::closed(SessionId id) {
     for (const auto& [number, call] : session.calls) {
         calls_.erase(call);
         out_.call_finished.push_back(
-            {call, fail(ErrorCode::Unavailable, "the connection to node {} was lost", session.node)}
+            {call,
+             fail(
+                 ErrorReason::NodeNotConnected,
+                 ErrorCode::Unavailable,
+                 "the connection to node {} was lost",
+                 session.node
+             )}
         );
     }
 }
@@ -316,8 +323,10 @@ void NodeStreams::refuse_clone(
         host(known->http_addr) != host(clone.http_addr)) {
         refuse(
             id,
-            {ErrorCode::FailedPrecondition,
-             fmt::format("{}, which is at {}", protocol::kClonedNodeError, known->http_addr)}
+            {.code = ErrorCode::FailedPrecondition,
+             .message =
+                 fmt::format("{}, which is at {}", protocol::kClonedNodeError, known->http_addr),
+             .reason = ErrorReason::ClonedNode}
         );
         return;
     }
@@ -698,7 +707,13 @@ void NodeStreams::call_open(CallOpen call, const Now& at) {
         return;
     }
     out_.call_finished.push_back(
-        {call.call, fail(ErrorCode::Unavailable, "node {} is not connected", call.node)}
+        {call.call,
+         fail(
+             ErrorReason::NodeNotConnected,
+             ErrorCode::Unavailable,
+             "node {} is not connected",
+             call.node
+         )}
     );
 }
 
@@ -743,7 +758,13 @@ void NodeStreams::end_awaiting_calls(Instant now) {
             return false;
         }
         out_.call_finished.push_back(
-            {call, fail(ErrorCode::Unavailable, "node {} is not connected", awaiting.node)}
+            {call,
+             fail(
+                 ErrorReason::NodeNotConnected,
+                 ErrorCode::Unavailable,
+                 "node {} is not connected",
+                 awaiting.node
+             )}
         );
         return true;
     });
@@ -814,7 +835,8 @@ void NodeStreams::call_end(SessionId id, const protocol::CallEnd& end) {
     }
     Result<void> result;
     if (end.error != 0) {
-        result = std::unexpected(Error{code_of(end.error), end.message});
+        result =
+            std::unexpected(request::received_error(code_of(end.error), end.message, end.reason));
     }
     out_.call_finished.push_back({at->second, std::move(result)});
     calls_.erase(at->second);

@@ -11,6 +11,7 @@
 #include "base/fields.h"
 #include "base/strong.h"
 #include "base/uuid.h"
+#include "request/remote_errors.h"
 
 #include <cstddef>
 #include <cstdint>
@@ -34,18 +35,22 @@ public:
         std::uint64_t code{0};
         std::string message;
         Index conflict_index;
+        std::string reason;
 
-        NL_FIELDS(Outcome, (1, index), (2, code), (3, message), (4, conflict_index))
+        NL_FIELDS(Outcome, (1, index), (2, code), (3, message), (4, conflict_index), (5, reason))
 
         void refuse(const Error& error) {
             code = static_cast<std::uint64_t>(error.code) + 1;
             message = error.message;
+            reason = request::reason_name(error.reason);
         }
         Result<void> result() const {
             if (code == 0) {
                 return {};
             }
-            return std::unexpected(Error{static_cast<ErrorCode>(code - 1), message});
+            return std::unexpected(
+                request::received_error(static_cast<ErrorCode>(code - 1), message, reason)
+            );
         }
     };
 

@@ -5,6 +5,7 @@
 #include "model/runs/submission.h"
 #include "model/runs/submission_numbers.h"
 #include "model/runs/submitter_notes.h"
+#include "model/stored_phrases.h"
 #include "sched/reconcile/item_reruns.h"
 #include "server/runs/run_waits.h"
 #include "state/queries/item_controls.h"
@@ -280,9 +281,8 @@ void add_alloc_facts(const state::Snapshot& snapshot, JobItem& item) {
     for (const auto& [name, task] : alloc->task_states()) {
         for (const model::TaskEvent& event : task.events) {
             item.signal = event.type == "Terminated" ? event.signal : item.signal;
-            if (item.killed.empty() &&
-                event.driver_message.starts_with(model::kKilledLeftoversMessage)) {
-                item.killed = event.driver_message.substr(model::kKilledLeftoversMessage.size());
+            if (item.killed.empty()) {
+                item.killed = model::killed_leftovers(event);
             }
         }
     }

@@ -1,6 +1,7 @@
 #include "server/updates/restarts.h"
 
 #include "model/allocation/end_reason.h"
+#include "model/stored_phrases.h"
 #include "sched/reconcile/availability.h"
 #include "sched/reconcile/group_capacity.h"
 #include "sched/reconcile/serving.h"
@@ -241,7 +242,8 @@ std::string pending_for(
 std::string why_stuck(const std::string& name, const GroupState& group) {
     const bool has_only_unreachable = group.left() == group.unreachable.size();
     return fmt::format(
-        "it cannot go on with the {} left in group \"{}\", because {}",
+        "{} with the {} left in group \"{}\", because {}",
+        model::kStuckRestartPrefix,
         group.left(),
         name,
         has_only_unreachable  ? "their nodes are unreachable"
@@ -406,7 +408,8 @@ std::vector<state::Command> Restarts::tick(
             }
             if (group.uncured) {
                 uncured = fmt::format(
-                    "it cannot go on, because {} on node {} fails its checks as it did before",
+                    "{}, because {} on node {} fails its checks as it did before",
+                    model::kStuckRestartPrefix,
                     group.uncured->name(),
                     group.uncured->node_name()
                 );

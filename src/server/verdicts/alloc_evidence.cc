@@ -4,6 +4,7 @@
 #include "model/allocation/instance_data.h"
 #include "model/allocation/task_event_words.h"
 #include "model/allocation/unreleased_image.h"
+#include "model/stored_phrases.h"
 #include "release/environments.h"
 #include "server/verdicts/failure_causes.h"
 #include "server/verdicts/hints.h"
@@ -53,6 +54,7 @@ AttemptFailure end_of_attempt(const TaskState& task) {
     if (const auto* event = model::failure_reason_event(then);
         event != nullptr && event->type != "Terminated") {
         const std::string reason = model::failure_reason(then);
+        // Only formats text: the artifact is not named twice.
         const bool needs_prefix =
             event->type == "Failed Artifact Download" && !reason.contains("artifact");
         return {needs_prefix ? "artifact: " + reason : reason, cause_of_event(*event)};
@@ -245,7 +247,7 @@ std::optional<TaskObservation> task_wait(
             "Run nomad-lite volume status to see the volume's claims and their progress.",
             "alloc"
         };
-    } else if (last.type == "Driver" && last.driver_message.contains(model::kPullRetryPhrase)) {
+    } else if (model::is_pull_retry(last)) {
         out = {Tasks::Blocked, about_task(alloc, name, last.driver_message)};
         out.evidence.hint = hint_for_failure(cause_of_event(last), out.evidence);
     } else {
@@ -276,8 +278,7 @@ std::optional<TaskObservation> replaced_image(
     int starts = 0;
     for (auto event = task.events.rbegin(); event != task.events.rend() && starts < 2; ++event) {
         starts += event->type == "Started" ? 1 : 0;
-        if (task.state != "running" ||
-            !event->driver_message.ends_with(model::kUnreleasedImagePhrase)) {
+        if (task.state != "running" || !model::reports_unreleased_image(*event)) {
             continue;
         }
         TaskObservation out{

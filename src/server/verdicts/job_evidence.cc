@@ -7,7 +7,6 @@
 #include "model/job/restart_modes.h"
 #include "model/runs/gang.h"
 #include "model/runs/steps.h"
-#include "overlay/callers.h"
 #include "server/evals/parent_gates.h"
 #include "server/runs/run_waits.h"
 #include "server/updates/replacements.h"
@@ -522,7 +521,7 @@ private:
                         break;
                     }
                 }
-            } else if (problem.message.contains(overlay::kOutsideNetworkPhrase)) {
+            } else if (problem.lacks_private_network) {
                 seen_.room.hint.help =
                     "It calls a service on the private network. See why the "
                     "nodes are outside it: nomad-lite network status";

@@ -16,6 +16,7 @@ Condition machine_condition(
 ) {
     std::string_view reason = problem.message;
     std::string help;
+    // Only formats text: this shortens it.
     if (const std::size_t end = reason.find(". "); end != std::string_view::npos) {
         help = std::string(reason.substr(end + 2)) + " ";
         reason = reason.substr(0, end);

@@ -1,6 +1,7 @@
 #include "server/verdicts/placement_problem.h"
 
 #include "expr/cron.h"
+#include "overlay/callers.h"
 #include "server/evals/queue_report.h"
 #include "server/evals/queue_shape.h"
 #include "server/verdicts/evidence.h"
@@ -170,7 +171,13 @@ PlacementProblem placement_problem(
         job.task_groups.size() > 1 ? fmt::format(" (group \"{}\")", group) : "",
         obstacles(metric)
     );
-    return {.message = std::move(message), .cause = cause_of_placement(metric), .group = group};
+    return {
+        .message = std::move(message),
+        .cause = cause_of_placement(metric),
+        .group = group,
+        .lacks_private_network =
+            metric.constraint_filtered.contains(std::string(overlay::kOutsideNetworkPhrase))
+    };
 }
 
 }  // namespace nl::server::verdicts

@@ -24,6 +24,8 @@ struct PlacementProblem {
     WallTime until{};
     /// The group that cannot be placed, if one is known.
     std::string group{};
+    /// Some nodes are ruled out because they are outside the private network.
+    bool lacks_private_network{false};
 };
 
 /// Summarizes why the job's allocations cannot be placed. `has_none` means that the job should run

@@ -181,6 +181,7 @@ void count_failed_items(
             "{} of {} items failed; {}",
             items.failed,
             items.total,
+            // Only formats text: the step is not named twice.
             verdict.reason.starts_with(step) ? "the last: " + verdict.reason.substr(step.size())
                                              : verdict.reason
         );

@@ -1,5 +1,6 @@
 #include "state/commands/job.h"
 
+#include "base/error_reason.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/item_controls.h"
@@ -57,15 +58,23 @@ Result<void> check_index(
     const Index wanted = command.check_index;
     if (known == nullptr && wanted != Index(0)) {
         return fail(
-            ErrorCode::Conflict, "Enforcing job modify index {}: job does not exist", wanted
+            ErrorReason::JobIndexConflict,
+            ErrorCode::Conflict,
+            "Enforcing job modify index {}: job does not exist",
+            wanted
         );
     }
     if (known != nullptr && wanted == Index(0)) {
-        return fail(ErrorCode::Conflict, "Enforcing job modify index 0: job already exists");
+        return fail(
+            ErrorReason::JobIndexConflict,
+            ErrorCode::Conflict,
+            "Enforcing job modify index 0: job already exists"
+        );
     }
     if (known != nullptr && known->job_modify_index != wanted) {
         a.effects().conflict_index = known->job_modify_index;
         return fail(
+            ErrorReason::JobIndexConflict,
             ErrorCode::Conflict,
             "Enforcing job modify index {}: job exists with conflicting job modify index: {}",
             wanted,

@@ -1,6 +1,6 @@
 #include "state/commands/node.h"
 
-#include "model/eligibility_event.h"
+#include "model/stored_phrases.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/stop_proofs.h"

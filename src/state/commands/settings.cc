@@ -1,5 +1,6 @@
 #include "state/commands/settings.h"
 
+#include "base/error_reason.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
@@ -135,7 +136,9 @@ Result<void> check_variable(Applying& a, const VariableApply& command, const Var
     const bool locked = old != nullptr && old->meta.lock;
     const bool same = locked && given && given->id == old->meta.lock->id;
     const auto by_another = [&]() -> Result<void> {
-        return locked && !same ? fail(ErrorCode::Conflict, "{}", kVariableLocked) : Result<void>();
+        return locked && !same
+                   ? fail(ErrorReason::VariableLocked, ErrorCode::Conflict, "{}", kVariableLocked)
+                   : Result<void>();
     };
     switch (command.op) {
         case VariableOp::LockRelease:

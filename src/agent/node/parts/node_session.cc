@@ -158,7 +158,7 @@ void NodeSession::received(const io::Frame& frame) {
     }
     if (decoded->registered || decoded->heartbeat_ack) {
         const std::lock_guard lock(status_mutex_);
-        status_.problem.clear();
+        status_.problem = {};
         status_.heartbeat_at = io::now();
         status_.heartbeat_ttl = decoded->registered ? decoded->registered->heartbeat_ttl
                                                     : decoded->heartbeat_ack->heartbeat_ttl;
@@ -176,8 +176,8 @@ void NodeSession::disconnected(const std::string& server, const Error& error) {
         was_up = !status_.server.empty();
         status_.server.clear();
         // Do not log leader redirects or repeated errors.
-        if (error.code != ErrorCode::NotLeader && status_.problem != error.message) {
-            status_.problem = error.message;
+        if (error.code != ErrorCode::NotLeader && status_.problem.message != error.message) {
+            status_.problem = error;
             io::log_warn(
                 "client",
                 "{} {}: {}",

@@ -24,8 +24,8 @@ public:
     struct Status {
         /// The connected server, or empty if disconnected.
         std::string server;
-        /// The last logged connection error, or "" while connected.
-        std::string problem;
+        /// The last logged connection error, which has no message while connected.
+        Error problem;
         /// The time of the last heartbeat response, and the TTL that it granted.
         Instant heartbeat_at;
         Duration heartbeat_ttl;

@@ -103,7 +103,7 @@ public:
         return name;
     }
     bool is_tls() const override { return true; }
-    std::string refusal() const override { return refusal_; }
+    std::optional<Error> refusal() const override { return refusal_; }
     asio::ssl::stream<Tcp::socket>& stream() { return stream_; }
 
     /// Wants a certificate for that name and keeps in words what is wrong with another one.
@@ -123,7 +123,7 @@ public:
     }
 
 private:
-    std::string refusal_;
+    std::optional<Error> refusal_;
     std::shared_ptr<asio::ssl::context> context_;
     asio::ssl::stream<Tcp::socket> stream_;
     asio::ssl::stream_base::handshake_type type_;

@@ -49,8 +49,8 @@ public:
     /// The common name of the peer's verified certificate, or "".
     virtual std::string peer_common_name() const = 0;
     virtual bool is_tls() const = 0;
-    /// Why we refused the peer's certificate, as part of a sentence; "" when we did not.
-    virtual std::string refusal() const { return {}; }
+    /// Why we refused the peer's certificate, as part of a sentence, if we did.
+    virtual std::optional<Error> refusal() const { return {}; }
 };
 
 /// asio's sockets are inherited by every program that is started, unless they are told otherwise.

@@ -1,6 +1,6 @@
 #include "io/http/internal/certificate_error.h"
 
-#include "io/http/client.h"
+#include "base/error_reason.h"
 
 #include <fmt/format.h>
 #include <openssl/bio.h>
@@ -66,16 +66,21 @@ std::string names_of(const X509* certificate) {
     return out.empty() ? "no name" : out;
 }
 
+template <class... Args>
+Error refused(ErrorReason reason, fmt::format_string<Args...> format, Args&&... args) {
+    return fail(reason, ErrorCode::Unavailable, format, std::forward<Args>(args)...).error();
+}
+
 }  // namespace
 
-std::string describe_certificate_error(
-    X509_STORE_CTX* store, const std::string& name, bool name_fits
-) {
+Error describe_certificate_error(X509_STORE_CTX* store, const std::string& name, bool name_fits) {
     const X509* certificate = X509_STORE_CTX_get_current_cert(store);
     const int error = X509_STORE_CTX_get_error(store);
     if (certificate == nullptr) {
-        return fmt::format(
-            "its certificate was rejected: {}", X509_verify_cert_error_string(error)
+        return refused(
+            ErrorReason::None,
+            "its certificate was rejected: {}",
+            X509_verify_cert_error_string(error)
         );
     }
     switch (error) {
@@ -83,8 +88,11 @@ std::string describe_certificate_error(
         case X509_V_ERR_HOSTNAME_MISMATCH:
         case X509_V_ERR_IP_ADDRESS_MISMATCH:
             if (!name_fits) {
-                return fmt::format(
-                    "its certificate is for {}, {} {}", names_of(certificate), kNotForName, name
+                return refused(
+                    ErrorReason::WrongServerName,
+                    "its certificate is for {}, not for the expected name {}",
+                    names_of(certificate),
+                    name
                 );
             }
             break;
@@ -93,22 +101,29 @@ std::string describe_certificate_error(
         case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
         case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
         case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
-            return fmt::format(
-                "its certificate is signed by \"{}\", {}", issuer_of(certificate), kUnknownAuthority
+            return refused(
+                ErrorReason::UntrustedAuthority,
+                "its certificate is signed by \"{}\", an untrusted CA",
+                issuer_of(certificate)
             );
         case X509_V_ERR_CERT_HAS_EXPIRED:
-            return fmt::format(
-                "its certificate expired on {}", time_text(X509_get0_notAfter(certificate))
+            return refused(
+                ErrorReason::None,
+                "its certificate expired on {}",
+                time_text(X509_get0_notAfter(certificate))
             );
         case X509_V_ERR_CERT_NOT_YET_VALID:
-            return fmt::format(
+            return refused(
+                ErrorReason::None,
                 "its certificate is not valid until {}; check this machine's clock",
                 time_text(X509_get0_notBefore(certificate))
             );
         default:
             break;
     }
-    return fmt::format("its certificate was rejected: {}", X509_verify_cert_error_string(error));
+    return refused(
+        ErrorReason::None, "its certificate was rejected: {}", X509_verify_cert_error_string(error)
+    );
 }
 
 }  // namespace nl::io::http::internal

@@ -2,6 +2,8 @@
 // Explains whether a server certificate was rejected for its CA, names or dates. OpenSSL reports
 // only "certificate verify failed".
 
+#include "base/error.h"
+
 #include <openssl/x509_vfy.h>
 
 #include <string>
@@ -10,8 +12,6 @@ namespace nl::io::http::internal {
 
 /// Describes a verification failure. Call it from the verify callback. `name` is the expected name,
 /// and `name_fits` is true if the certificate has it.
-std::string describe_certificate_error(
-    X509_STORE_CTX* store, const std::string& name, bool name_fits
-);
+Error describe_certificate_error(X509_STORE_CTX* store, const std::string& name, bool name_fits);
 
 }  // namespace nl::io::http::internal
