@@ -34,7 +34,7 @@
 //        a team declares shared directories, and the time limit of a running job can change
 //    14  a job version may name its own values; a resumed submission may have other inputs;
 //        settings for the verification of backups, and for file-by-file copies; suspended
-//        schedules and maintenance mode
+//        schedules and maintenance mode; the expiry of outputs; a node keeps its drain's reason
 
 #include "state/snapshot.h"
 
@@ -83,6 +83,8 @@ inline constexpr std::uint64_t kLevelOfCanceledFollowUps = 9;
 inline constexpr std::uint64_t kLevelOfOutdatedLosses = 9;
 /// Allocations may have planned replacements.
 inline constexpr std::uint64_t kLevelOfPlannedReplacements = 9;
+/// A node keeps the event with the reason why it takes no work, however many follow.
+inline constexpr std::uint64_t kLevelOfKeptReasons = 14;
 /// The level of the last release that cannot print its own.
 inline constexpr std::uint64_t kLevelOfSilentPrograms = 9;
 /// Finished items have records.
@@ -305,6 +307,11 @@ inline bool has_changed_inputs(const Snapshot& snapshot) {
 
 /// Backups may be verified in turn, and a volume may accept file-by-file copies.
 inline bool has_backup_verification(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 14;
+}
+
+/// The stored outputs of jobs that are gone may expire.
+inline bool has_output_expiry(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 14;
 }
 

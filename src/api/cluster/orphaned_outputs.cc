@@ -171,8 +171,7 @@ Outcome put_output_expiry(const Request& request, const PathValues&, const Conte
     if (time == nullptr || *time < 0) {
         return text_response(400, "ExpireAfter must be a number of nanoseconds, or 0 for never");
     }
-    // Both came with the same feature level.
-    if (!state::has_backup_verification(context.state)) {
+    if (!state::has_output_expiry(context.state)) {
         return fail(
             ErrorCode::InvalidArgument,
             "some servers are too old to let outputs expire: {}",

@@ -13,9 +13,6 @@
 namespace nl::state::commands {
 namespace {
 
-/// A node keeps the event with the reason why it takes no work, however many follow.
-constexpr std::uint64_t kLevelOfKeptReasons = 14;
-
 using model::Node;
 
 const Node* find_node(Applying& a, const Uuid& id) {
