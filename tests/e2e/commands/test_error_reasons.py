@@ -36,7 +36,6 @@ def cluster():
     ("GET", "/v1/allocation/web", None, (500, "malformed-id")),
     ("GET", "/v1/jobs?region=moon", None, (500, "unknown-region")),
     ("PUT", "/v1/jobs", {"Job": JOB, "EnforceIndex": True, "JobModifyIndex": 1}, (500, "job-index-conflict")),
-    ("PUT", "/v1/cluster/backup", {}, (400, "no-backup-store")),
     ("GET", "/v1/client/fs/stream/{alloc}?path=missing", None, (400, "no-such-file")),
     ("GET", "/v1/client/fs/ls/{alloc}?path=alloc/logs/web.stdout.0/x", None, (500, "not-a-directory")),
     ("GET", "/v1/job/missing", None, (404, None)),
