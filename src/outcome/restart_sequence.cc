@@ -221,7 +221,7 @@ private:
         report_.problems.push_back({reason, true});
         // What this command has broken is an error of its batch, which has only shown late.
         if (begun_groups_.contains(group) && !is_known && (!batch.empty() || !queue_.empty())) {
-            const AfterBatch next = actions_.after_batch({report_.problems.back()}, true);
+            const AfterBatch next = actions_.after_batch({report_.problems.back()}, false);
             report_.is_canceled = next == AfterBatch::Cancel;
             if (next == AfterBatch::Stop || next == AfterBatch::Cancel) {
                 batch.clear();
@@ -292,8 +292,12 @@ private:
         const auto is_hopeless = [&](const RestartTurn& turn) {
             return hopeless.contains(turn.alloc.group);
         };
-        const AfterBatch next =
-            actions_.after_batch(problems, !std::ranges::all_of(queue_, is_hopeless));
+        const bool has_broken_any = std::ranges::any_of(problems, [&](const RestartProblem& one) {
+            return serving.contains(one.allocation);
+        });
+        const AfterBatch next = actions_.after_batch(
+            problems, !has_broken_any && !std::ranges::all_of(queue_, is_hopeless)
+        );
         for (const Allocation& alloc :
              next == AfterBatch::ContinueAnyway ? allocs : Allocations()) {
             gate_.accept_failure(alloc);

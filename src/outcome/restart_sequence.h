@@ -69,9 +69,10 @@ public:
         const Allocations& batch, const std::set<std::string>& serving_ids, std::size_t number
     ) = 0;
     /// Applies -on-error and -batch-wait. It is not called after the last batch.
-    /// `has_other_groups` is true if a group without a lasting problem has yet to be restarted.
+    /// `may_skip_group` is true if a group without a lasting problem has yet to be restarted, and
+    /// the batch has broken nothing that served. What broke one group may break the others too.
     virtual AfterBatch after_batch(
-        const std::vector<RestartProblem>& problems, bool has_other_groups
+        const std::vector<RestartProblem>& problems, bool may_skip_group
     ) = 0;
     virtual void sleep(Duration time) = 0;
     /// Calls `judge` with the time since its first call until it no longer waits, and prints each

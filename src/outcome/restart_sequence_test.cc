@@ -310,10 +310,10 @@ private:
         return out;
     }
 
-    AfterBatch after_batch(const std::vector<RestartProblem>& problems, bool has_other_groups)
+    AfterBatch after_batch(const std::vector<RestartProblem>& problems, bool may_skip_group)
         override {
         const bool is_lasting = std::ranges::any_of(problems, &RestartProblem::is_lasting);
-        if (input_.ignores_errors && is_lasting && has_other_groups) {
+        if (input_.ignores_errors && is_lasting && may_skip_group) {
             return AfterBatch::SkipGroup;
         }
         return problems.empty() || (input_.ignores_errors && !is_lasting) ? AfterBatch::Continue

@@ -365,14 +365,14 @@ private:
 
     using Next = outcome::AfterBatch;
 
-    Next after_batch(const std::vector<Problem>& problems, bool has_other_groups) override {
+    Next after_batch(const std::vector<Problem>& problems, bool may_skip_group) override {
         const bool lasting = std::ranges::any_of(problems, &Problem::is_lasting);
         if (!problems.empty() && !plan_.ask_on_error) {
             head("Stopping job restart due to error");
             return Next::Stop;
         }
         const bool skips_group = lasting && context_.on("yes");
-        if (skips_group && !has_other_groups) {
+        if (skips_group && !may_skip_group) {
             head("Stopping job restart due to unrecoverable error");
             return Next::Stop;
         }
@@ -788,16 +788,9 @@ private:
     Map<const Value*> chosen_;
 };
 
-/// Has the servers replace the allocations (server/updates/restarts.h), and waits until they end it.
-Result<Value> await_rolling_restart(const Context& context, Api& api, const std::string& job) {
-    Result<Value> started = api.put({"job", job, "restart"});
-    if (!started && started.error().code == ErrorCode::Conflict) {
-        context.ui().warn(
-            "Following the restart that is already running. It does not replace again what it has "
-            "replaced."
-        );
-        started = api.get({"job", job, "restart"});
-    }
+Result<Value> follow_rolling_restart(
+    const Context& context, Api& api, const std::string& job, Result<Value> started
+) {
     NL_TRY_OR(Value restart, std::move(started), "Error restarting job \"{}\"", job);
     context.line(
         "Replacing {}. The restart continues if you interrupt this command.",
@@ -816,6 +809,29 @@ Result<Value> await_rolling_restart(const Context& context, Api& api, const std:
         NL_TRY_OR(restart, wait.watch({"job", job, "restart"}), "Error following the restart");
     }
     return restart;
+}
+
+/// Has the servers replace the allocations (server/updates/restarts.h), and waits until they end
+/// it.
+Result<Value> await_rolling_restart(const Context& context, Api& api, const std::string& job) {
+    const ApiPath path{"job", job, "restart"};
+    const auto is_running_already = [](const Result<Value>& started) {
+        return !started && started.error().code == ErrorCode::Conflict;
+    };
+    Result<Value> started = api.put(path);
+    if (is_running_already(started)) {
+        // What that restart has replaced may predate the change for which this one is wanted.
+        context.ui().warn("A restart is already running. This one begins when it has ended.");
+        NL_TRY(Value earlier, follow_rolling_restart(context, api, job, api.get(path)));
+        if (Doc(earlier)["Status"].text() != "complete") {
+            return earlier;
+        }
+        started = api.put(path);
+    }
+    // A restart that another command has begun meanwhile serves this one too.
+    return follow_rolling_restart(
+        context, api, job, is_running_already(started) ? api.get(path) : std::move(started)
+    );
 }
 
 Result<int> report_rolling_restart(

@@ -66,7 +66,7 @@ def test_a_restart_in_place_after_a_failed_rolling_one_breaks_no_further_instanc
         assert (service.restart(*flags).returncode, service.serving()) == (1, 2)
 
 
-def test_a_rolling_restart_ends_beside_a_canary_and_a_second_command_follows_it(agent, tmp_path):
+def test_a_rolling_restart_ends_beside_a_canary_and_a_second_command_waits_for_it(agent, tmp_path):
     service = Service(agent, tmp_path, "canary", 1)
     service.job["TaskGroups"][0]["Update"]["Canary"] = 1
     service.job["TaskGroups"][0]["Tasks"][0]["Env"] = {"VERSION": "1"}
@@ -76,6 +76,25 @@ def test_a_rolling_restart_ends_beside_a_canary_and_a_second_command_follows_it(
     service.api.put("/v1/job/canary/restart")
     done = service.restart("-rolling")
     assert done.returncode == 0 and "already running" in done.stderr, done.stderr
+
+
+def test_a_second_rolling_restart_replaces_what_the_first_has_replaced(agent, tmp_path):
+    service = Service(agent, tmp_path, "twice", 2)
+    service.api.put("/v1/job/twice/restart")
+    earlier = service.api.wait_allocs("twice", lambda allocs: len(allocs) > 2 and {one["ID"] for one in allocs})
+    done = service.restart("-rolling")
+    assert done.returncode == 0, done.stderr
+    assert not earlier & {one["ID"] for one in service.api.get("/v1/job/twice/allocations") if one["DesiredStatus"] == "run"}
+
+
+def test_a_restart_that_breaks_one_group_spares_the_others_even_with_yes(agent, tmp_path):
+    service = Service(agent, tmp_path, "groups", 1)
+    second = json.loads(json.dumps(service.job["TaskGroups"][0]).replace("/up.", "/up.other"))
+    service.job["TaskGroups"].append({**second, "Name": "other"})
+    service.api.put("/v1/jobs", {"Job": service.job})
+    service.api.wait("the deployment", "/v1/job/groups/deployment", lambda found: (found["JobVersion"], found["Status"]) == (1, "successful"))
+    service.configure("bad")
+    assert (service.restart("-yes").returncode, service.serving()) == (1, 1)
 
 
 def test_a_system_restart_ends_at_the_deadline_of_a_replacement_that_hangs(agent, tmp_path):
