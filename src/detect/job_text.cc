@@ -31,7 +31,8 @@ StringMap volume_labels(const Application& application, const DeployOptions& opt
     // These labels make a new volume take over what the running container has at that path.
     for (const std::string& entry : options.image_volumes) {
         if (entry.starts_with(':')) {
-            out[compose::anonymous_volume_label("", entry.substr(1))] = entry.substr(1);
+            out[compose::anonymous_volume_label("first-instance", entry.substr(1))] =
+                entry.substr(1);
         }
     }
     for (const std::string& path : application.volumes) {

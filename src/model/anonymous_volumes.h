@@ -9,4 +9,8 @@ namespace nl::model {
 /// created, it takes over what the task's or the Compose service's container has at that path.
 inline constexpr std::string_view kAnonymousVolumeLabel = "anonymous-";
 
+/// Starts the label of such a volume that only the group's first instance mounts. `job scale` may
+/// add others, which must not write to the same files.
+inline constexpr std::string_view kFirstInstanceVolumeLabel = "anonymous-first-instance-";
+
 }  // namespace nl::model

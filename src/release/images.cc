@@ -1,5 +1,6 @@
 #include "release/images.h"
 
+#include "base/strings.h"
 #include "detect/generated_file.h"
 
 #include <algorithm>
@@ -90,6 +91,13 @@ ImagePlan plan_image(const ImageFacts& facts) {
     }
     std::ranges::sort(image.nodes);
     return {.image = std::move(image), .registry_probe = holders.back()};
+}
+
+bool is_data_directory(std::string_view path) {
+    const std::string clean = strings::clean_path(path) + "/";
+    return clean.starts_with("/var/lib/") || clean.starts_with("/var/opt/") ||
+           clean.starts_with("/bitnami/") || clean.starts_with("/data/") ||
+           clean.ends_with("data/");
 }
 
 std::vector<std::string> plan_image_volumes(

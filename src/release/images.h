@@ -73,6 +73,10 @@ struct ImageVolumes {
     std::vector<std::string> unmounted{};
 };
 
+/// Returns true for a path at which images keep data by convention. Elsewhere, a VOLUME often holds
+/// code or caches, and a lasting volume would hide the next image's files.
+bool is_data_directory(std::string_view path);
+
 /// Returns the paths that get anonymous volumes. `recorded` and the result have SERVICE:PATH.
 std::vector<std::string> plan_image_volumes(
     std::vector<std::string> recorded, const ImageVolumes& volumes

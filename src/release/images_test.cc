@@ -79,5 +79,21 @@ TEST(ReleaseImages, AVolumeIsDroppedOnlyIfAKnownImageLacksIt) {
     );
 }
 
+TEST(ImageVolumes, OnlyDataDirectoriesAreKeptUnasked) {
+    for (const char* path :
+         {"/var/lib/postgresql/data",
+          "/var/lib/mysql/",
+          "/data",
+          "/data/db",
+          "/app/data",
+          "/pb_data"}) {
+        EXPECT_TRUE(is_data_directory(path)) << path;
+    }
+    for (const char* path :
+         {"/var/www/html", "/usr/share/nginx/html", "/app", "/tmp", "/var/log"}) {
+        EXPECT_FALSE(is_data_directory(path)) << path;
+    }
+}
+
 }  // namespace
 }  // namespace nl::release

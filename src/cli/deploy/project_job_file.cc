@@ -244,28 +244,36 @@ Result<ImagePins> ProjectJobFile::complete(
         NL_TRY_VOID(complete_project(context_, api_, directory_, volumes, *generated_));
         return pins;
     }
-    if (generated_ && is_image_given(context_) && !volumes.unmounted.empty() &&
-        is_one_lasting_instance(job, registered)) {
-        std::vector<std::string> paths;
-        for (const std::string& volume : volumes.unmounted) {
-            paths.push_back(volume.substr(volume.find(':') + 1));
+    const bool may_keep =
+        generated_ && is_image_given(context_) && is_one_lasting_instance(job, registered);
+    std::vector<std::string> kept;
+    std::vector<std::string> emptied;
+    for (const std::string& volume : volumes.unmounted) {
+        const std::string path = volume.substr(volume.find(':') + 1);
+        if (may_keep && release::is_data_directory(path)) {
+            kept.push_back(path);
+        } else {
+            emptied.push_back(volume);
         }
-        NL_TRY_VOID(keep_image_volumes(context_, paths, *generated_));
-        return pins;
+    }
+    if (!kept.empty()) {
+        NL_TRY_VOID(keep_image_volumes(context_, kept, *generated_));
     }
     // Pinning an image that already runs would by itself restart the job, and empty them.
     for (const Doc task :
-         volumes.unmounted.empty() ? std::vector<Doc>() : tasks_of_job(registered)) {
+         emptied.empty() || !kept.empty() ? std::vector<Doc>() : tasks_of_job(registered)) {
         if (!driver_map_option(task, "labels").contains(drivers::kImageIdLabel)) {
             pins.erase(task["Config"]["image"].text());
         }
     }
-    for (const std::string& volume : volumes.unmounted) {
+    for (const std::string& volume : emptied) {
         context_.ui().warn(fmt::format(
-            "An image has a VOLUME at which {} mounts nothing, so each update empties it: {}. "
-            "Add a volume with create = true and a volume_mount.",
+            "An image has a VOLUME at which {} mounts nothing, so each update empties it: {}. {}",
             file().name,
-            volume
+            volume,
+            may_keep ? "If it holds data, deploy with -volume " +
+                           volume.substr(volume.find(':') + 1) + "."
+                     : "Add a volume with create = true and a volume_mount."
         ));
     }
     return pins;

@@ -3,6 +3,7 @@
 
 #include "client/csi/csi_node.h"
 #include "client/hooks/task_hooks.h"
+#include "model/anonymous_volumes.h"
 #include "model/csi_use.h"
 
 namespace nl::client {
@@ -22,6 +23,10 @@ public:
             ));
         }
         for (const model::VolumeMount& mount : c.task.volume_mounts) {
+            if (mount.volume.starts_with(model::kFirstInstanceVolumeLabel) &&
+                alloc_index(c.alloc.name) > 0) {
+                continue;
+            }
             const auto request = c.group.volumes.find(mount.volume);
             if (request == c.group.volumes.end()) {
                 return refuse(fmt::format("the group has no volume \"{}\"", mount.volume));

@@ -15,7 +15,7 @@ def world():
     with docker_site("a", allows_volumes=True) as (site, (host,)):
         for number in "12":
             host.make_image(f"local/app:{number}", f"app {number}")
-            host.make_image(f"local/notes:{number}", f"notes {number}", "VOLUME /data")
+            host.make_image(f"local/notes:{number}", f"notes {number}", "VOLUME /data /www")
         yield site.server, host
 
 
@@ -45,7 +45,10 @@ def test_a_single_images_volume_keeps_its_files_from_the_first_update_on(world, 
     for image in ("local/notes:2", "local/notes:1"):
         said = host.deploy(project, "-image", image).stderr
         assert host.inside(container_of(world, "notes"), "cat /data/note /www/index.html") == f"kept\nnotes {image[-1]}"
-        assert "empties it" not in said
+        assert "-volume /www" in said and "-volume /data" not in said
+    server.cli("job", "scale", "notes", "2")
+    containers = host.job_containers(server.api("/v1/job/notes/allocations")).values()
+    assert sorted(host.inside(one, "ls /data") for one in containers) == ["", "note"]
     server.cli("job", "stop", "notes")
 
 
