@@ -126,7 +126,10 @@ Outcome check_images_for_revert(
 ) {
     const PinnedNames replaced = all_pinned_names(current);
     PinnedNames needed = images_to_return_to(target);
-    std::erase_if(needed, [&](const auto& image) { return replaced.contains(image.first); });
+    // The images of a running version are there.
+    std::erase_if(needed, [&](const auto& image) {
+        return !current.stop && replaced.contains(image.first);
+    });
     return check_images(target, needed, replaced, context, std::move(next));
 }
 
