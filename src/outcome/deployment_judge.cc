@@ -299,7 +299,7 @@ void DeploymentJudge::note_outages(const DeploymentView& view) {
         if (has_lasted("down " + group, is_down, kOutageNamedAfter) && previous != nullptr) {
             note_once(fmt::format(
                 "{} is down: its old version has stopped, and the new one does not serve yet. To "
-                "go back: nomad-lite job revert {} {}",
+                "go back: nomad-lite job rollback {} {}",
                 group,
                 version_.job,
                 previous->version
