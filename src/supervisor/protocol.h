@@ -371,6 +371,7 @@ struct ExitInfo {
     std::int64_t max_rss_kb{};
     /// False if `max_rss_kb` covers only the largest process.
     bool has_cgroup_peak{};
+    std::int64_t largest_process_kb{};
 
     void write(FieldWriter& w) const {
         w.text(1, id);
@@ -382,6 +383,7 @@ struct ExitInfo {
         w.number(25, system_ns);
         w.number(26, max_rss_kb);
         w.number(27, has_cgroup_peak ? 1 : 0);
+        w.number(28, largest_process_kb);
     }
     void read(const FieldReader& r) {
         switch (r.tag()) {
@@ -411,6 +413,9 @@ struct ExitInfo {
                 break;
             case 27:
                 has_cgroup_peak = r.number() != 0;
+                break;
+            case 28:
+                largest_process_kb = r.number();
                 break;
             default:
                 break;

@@ -205,6 +205,14 @@ void Supervised::on_exit(const supervisor::ExitInfo& exit) {
         MemoryPeak& peak = peaks_[exit.id];
         peak.is_of_cgroup = exit.has_cgroup_peak;
         result.peak_memory_bytes = std::max(result.peak_memory_bytes, peak.bytes);
+        // A mark that a reading has seen, and has found to be mostly file cache, is that of files
+        // which were deleted since. It hides any lower peak, so the rest is only a lower bound.
+        const std::int64_t known = std::max(peak.bytes, exit.largest_process_kb * 1024);
+        if (result.peak_memory_bytes <= peak.high_water_bytes &&
+            result.peak_memory_bytes > 2 * known) {
+            result.peak_memory_bytes = known;
+            peak.is_of_cgroup = false;
+        }
         pids_.erase(exit.id);
         specs_.erase(exit.id);
         if (const auto at = unconfirmed_.find(exit.id); at != unconfirmed_.end()) {

@@ -238,6 +238,7 @@ void Server::finish(Task& task, ExitInfo exit) {
     exit.id = task.id;
     // The kernel has reported only the largest process.
     const std::optional<std::int64_t> peak_kb = peak_memory_kb(task.cgroups);
+    exit.largest_process_kb = exit.max_rss_kb;
     exit.max_rss_kb = std::max(exit.max_rss_kb, peak_kb.value_or(0));
     exit.has_cgroup_peak = peak_kb.has_value();
     task.exit = std::move(exit);
