@@ -294,12 +294,14 @@ private:
             }
             return std::nullopt;
         });
-        add("health-check", "a failing health check", [this](const model::Node& node, state::Slot) -> Answer {
-            if (job_.type.ends_with("batch") && model::refuses_batch_work(node.attributes)) {
-                return "repair what the node's health check reports";
-            }
-            return std::nullopt;
-        });
+        add("health-check",
+            "a failing health check",
+            [this](const model::Node& node, state::Slot) -> Answer {
+                if (job_.type == "batch" && model::refuses_batch_work(node.attributes)) {
+                    return "repair what the node's health check reports";
+                }
+                return std::nullopt;
+            });
     }
 
     std::string pool() const {

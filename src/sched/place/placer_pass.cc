@@ -162,7 +162,7 @@ void Placer::find_feasible(Pass& pass) {
             static const std::string kReason = model::kDiskFullPhrase;
             pass.class_why[c] = &kReason;
         }
-        if (pass.class_why[c] == nullptr && !is_backup && job_.type.ends_with("batch") &&
+        if (pass.class_why[c] == nullptr && !is_backup && job_.type == "batch" &&
             model::refuses_batch_work(example.attributes)) {
             static const std::string kReason = model::kHealthCheckPhrase;
             pass.class_why[c] = &kReason;
