@@ -117,6 +117,10 @@ private:
         const WallTime next = read_time(Doc(*plan)["NextPeriodicLaunch"]);
         if (!next.is_zero()) {
             pairs.emplace_back("Next Periodic Launch", launch_text(context_, next));
+        } else if (job_["Periodic"]["Enabled"].flag() &&
+                   Doc(api_.get_for_display({"job", id(), "verdict"}))["Cause"].text() ==
+                       "schedule-off") {
+            pairs.emplace_back("Next Periodic Launch", "none (suspended)");
         }
     }
 

@@ -39,11 +39,6 @@ Result<void> update_time_limit(
         return failure("the servers are too old to change a time limit: upgrade them");
     }
     NL_TRY_VOID(reply);
-    if (job.labels.has("signal") &&
-        std::ranges::count(job.items, slurm::State::Running, &slurm::Item::state) > 0) {
-        context.ui().warn("scontrol: warning: running items get their --signal at the earlier time"
-        );
-    }
     return {};
 }
 

@@ -127,6 +127,12 @@ Result<RereadInputs> reread_inputs(
     NL_TRY(InputChanges changes, changes_of_files(submitted, files));
     NL_TRY(const model::ItemPlan plan, read_item_plan(api, submitted.spec.id, changes.inputs));
     changes = compare_inputs(own_inputs(submitted), changes.inputs, plan.last_indexes);
+    if (!changes.is_empty() && files.columns.empty() && changes.inputs != files.inputs) {
+        context.ui().warn(
+            "The inputs keep their indexes, so job logs and job items no longer follow the list's "
+            "order."
+        );
+    }
     const model::Submission submission = model::submission_of(submitted.spec);
     for (const std::string& name : files.columns) {
         const auto is_same = [&](const std::string& own) {
@@ -185,7 +191,9 @@ Result<void> announce_input_changes(
 ) {
     const std::string& id = submitted.spec.id;
     if (changes.is_empty()) {
-        print_progress(context, "The inputs have not changed.");
+        print_progress(
+            context, "The inputs have not changed. The contents of files are not compared."
+        );
         return {};
     }
     print_progress(context, count_of_changes(changes) + ".");
