@@ -144,6 +144,9 @@ void AllocRunner::restart_with_files(RunnerContext& c) {
             static_cast<void>(runner->restart(
                 c, "Files with change_mode rollout changed", TaskRunner::RestartKind::Wanted, true
             ));
+        } else if (runner->backs_off(c.now.instant) && runner->has_files()) {
+            // The new files may be the repair.
+            runner->start_now(c, "Files with change_mode rollout changed");
         }
         ++at;
     }

@@ -161,6 +161,8 @@ public:
     }
     /// Its schedule keeps it from running.
     bool rests() const { return phase_ == Phase::Paused; }
+    /// It has failed, and its restart policy delays its next start beyond `now`.
+    bool backs_off(Instant now) const { return phase_ == Phase::Restarting && now < deadline_; }
     /// Its services are to be offered.
     bool serving() const { return phase_ == Phase::Running && !kill_wanted_ && !restart_wanted_; }
     std::uint64_t attempt() const { return attempt_; }
