@@ -1,6 +1,7 @@
 // Requests for another region: which of its servers are tried, and what is never sent twice.
 #include "agent/http/region_request.h"
 
+#include "api/regions/elsewhere.h"
 #include "io/clock.h"
 
 #include <gtest/gtest.h>
@@ -152,7 +153,7 @@ TEST_F(RegionRequests, AWriteThatDidNotArriveGoesToTheNextServer) {
 TEST_F(RegionRequests, ARegionWithoutServersIsNotFound) {
     const auto response = ask("GET", "east");
     ASSERT_FALSE(response);
-    EXPECT_EQ(response.error(), (Error{ErrorCode::NotFound, "No path to region"}));
+    EXPECT_EQ(response.error(), api::unknown_region());
 }
 
 TEST_F(RegionRequests, ARequestThatIsGivenUpOrLateEnds) {

@@ -2,6 +2,7 @@
 
 #include "base/rng.h"
 #include "io/peer/out_queue.h"
+#include "request/remote_errors.h"
 
 #include <gtest/gtest.h>
 
@@ -88,7 +89,7 @@ TEST(PeerFrames, HeadsKeepTheirFields) {
     EXPECT_EQ(response->kind, "data");
     EXPECT_EQ(response->id, 9U);
     EXPECT_TRUE(decode_end_head(encode_head(EndHead{}))->result);
-    const Error error{ErrorCode::NotLeader, "No cluster leader"};
+    const Error error = request::received_error(ErrorCode::NotLeader, "any words", "no-leader");
     EXPECT_EQ(decode_end_head(encode_head(EndHead{std::unexpected(error)}))->result.error(), error);
     const Error endless{ErrorCode::Internal, std::string(100'000, 'x')};
     EXPECT_LE(encode_head(EndHead{std::unexpected(endless)}).size(), kHeadBytesMax);

@@ -97,6 +97,7 @@ def test_a_suspended_schedule_starts_nothing_and_makes_up_for_nothing():
         wait_ready(agent)
         await_seconds(2)
         assert launch_times(agent, "report") == earlier and "suspended" in agent.cli("ps", "report").stdout
+        assert "none (suspended)" in agent.cli("job", "status", "report").stdout
         verdict = agent.api().get("/v1/job/report/verdict")
         assert (verdict["Word"], verdict["Reason"], verdict["Problem"]) == ("paused", "its schedule is suspended", False)
         agent.cli("job", "periodic", "force", "-detach", "report")

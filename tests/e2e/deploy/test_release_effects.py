@@ -118,6 +118,7 @@ def test_the_api_does_not_return_to_an_image_that_is_gone(world, tmp_path):
     assert refused("/v1/job/moved/scale", {"Target": {"Group": "web"}, "Count": 1})
     server.cli("job", "stop", "moved")
     assert refused("/v1/jobs", {"Job": job})
+    assert refused("/v1/job/moved/revert", {"JobID": "moved", "JobVersion": 1})
 
 
 def test_a_new_database_names_its_debian_release(world, tmp_path):

@@ -3,6 +3,7 @@ import os
 import re
 import shutil
 import subprocess
+import time
 
 import pytest
 from batch_queue.test_job_submit import submit
@@ -78,6 +79,7 @@ def test_a_failing_check_holds_only_new_batch_work(tmp_path):
         agent = cluster.ready(client=options)
         batch = run(agent, job("batch", "raw_exec", shell("true")))
         running(agent, run(agent, job("service", "raw_exec", shell("exec sleep 1000"), kind="service")))
+        agent.api().wait_allocs(run(agent, job("repair", "raw_exec", shell("true"), kind="sysbatch")), lambda allocs: allocs[0]["ClientStatus"] == "complete")
         until("the reason", lambda: "fails: /scratch is not mounted" in problems(agent))
         body.write_text("echo waiting for NFS; exec sleep 1000\n")
         until("the hang", lambda: "has not ended within 1s, after: waiting for NFS" in problems(agent))
@@ -121,3 +123,16 @@ if is_first: os.unlink(shared.name)
         assert all(400 <= float(mb) <= 440 for mb in peaks_mb.values()), peaks_mb
         assert task["SuggestedMemoryMB"] < 1024
         assert submit(agent, "-here", "-wait", "-memory", f"{task['SuggestedMemoryMB']}M", *command, cwd=tmp_path).returncode == 0
+
+
+def test_a_deleted_scratch_file_is_not_the_peak(tmp_path):
+    with own_cgroups() as name, Cluster() as cluster:
+        agent = cluster.ready(client=f'cgroup_parent = "{name}.slice"\n')
+        command = "head -c 200M /dev/zero > scratch; until test -e go; do sleep 0.1; done; rm scratch"
+        submitted = submit(agent, "-here", "-memory", "1G", command, cwd=tmp_path).stdout.strip()
+        until("the file", lambda: (tmp_path / "scratch").exists() and (tmp_path / "scratch").stat().st_size == 200 << 20)
+        written = time.time_ns()
+        until("a later reading", lambda: agent.api().get("/v1/usage/tasks")["Tasks"][0]["LastTime"] > written)
+        (tmp_path / "go").touch()
+        agent.cli("job", "wait", submitted)
+        assert agent.api().get(f"/v1/job/{submitted}/items")["Items"][0]["PeakMemoryBytes"] < 50 << 20
