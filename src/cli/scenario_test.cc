@@ -2,6 +2,7 @@
 //
 //   case NAME
 //   reply METHOD TARGET [STATUS]      then the body, ended by a line with a dot
+//   reply METHOD TARGET 0 [REASON]    likewise: the error of a connection that fails
 //   file NAME                         likewise
 //   input                             likewise: lines of standard input
 //   env NAME=VALUE
@@ -11,6 +12,7 @@
 //
 // NL_REWRITE=1 writes what came instead; the difference is to be read.
 
+#include "base/error_reason.h"
 #include "base/testing/source_dir.h"
 #include "cli/help.h"
 #include "cli/program.h"
@@ -142,6 +144,14 @@ private:
             };
             if (words.size() > 3) {
                 reply.status = std::stoi(words[3]);
+            }
+            if (words.size() > 4) {
+                reply.reason = Map<ErrorReason>{
+                    {"refused", ErrorReason::CannotConnect},
+                    {"untrusted", ErrorReason::UntrustedAuthority},
+                    {"misnamed", ErrorReason::WrongServerName},
+                    {"unidentified", ErrorReason::ClientCertificateRequired}
+                }.at(words[4]);
             }
             world_.replies[words.at(1) + " " + words.at(2)].push_back(std::move(reply));
         } else if (verb == "file") {

@@ -114,6 +114,8 @@ struct HealthRule {
     bool has_checks{};
     Duration min_healthy_time{seconds(10)};
     Duration deadline{minutes(5)};
+    /// An allocation counts as running as soon as a prestart task does, so these must run too.
+    std::vector<std::string> main_tasks{};
 };
 
 }  // namespace nl::outcome

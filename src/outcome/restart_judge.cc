@@ -131,6 +131,7 @@ InstanceState state_of_instance(
     for (const Task& task : alloc.tasks) {
         const std::vector<Crash> crashes = crashes_of(task);
         const bool is_down = task.state == Task::State::Pending && !task.is_paused;
+        has_recovered &= !is_down || std::ranges::count(group.health.main_tasks, task.name) == 0;
         if (!crashes.empty() && (is_down || now - crashes.back().time < kCrashExplainsFailureFor)) {
             has_crashed = true;
             has_recovered &= !is_down && now - task.started_at >= group.health.min_healthy_time;

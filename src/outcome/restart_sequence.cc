@@ -292,11 +292,10 @@ private:
         const auto is_hopeless = [&](const RestartTurn& turn) {
             return hopeless.contains(turn.alloc.group);
         };
-        const bool has_broken_any = std::ranges::any_of(problems, [&](const RestartProblem& one) {
-            return serving.contains(one.allocation);
-        });
+        const std::set<std::string> broken =
+            groups_broken_by(allocs, serving, problems, result.replacements);
         const AfterBatch next = actions_.after_batch(
-            problems, !has_broken_any && !std::ranges::all_of(queue_, is_hopeless)
+            problems, broken.empty() && !std::ranges::all_of(queue_, is_hopeless)
         );
         for (const Allocation& alloc :
              next == AfterBatch::ContinueAnyway ? allocs : Allocations()) {
@@ -307,6 +306,46 @@ private:
             std::erase_if(queue_, is_hopeless);
         } else if (next == AfterBatch::Stop || next == AfterBatch::Cancel) {
             queue_.clear();
+        } else if (next == AfterBatch::Continue && !broken.empty()) {
+            spare_other_groups(broken);
+        }
+    }
+
+    /// Returns the groups of the allocations that served before their restart failed, and do not
+    /// now.
+    std::set<std::string> groups_broken_by(
+        const Allocations& restarted,
+        const std::set<std::string>& serving,
+        const std::vector<RestartProblem>& problems,
+        const StringMap& replacements
+    ) {
+        std::set<std::string> out;
+        for (const Allocation& alloc : restarted) {
+            if (!serving.contains(alloc.id) ||
+                std::ranges::count(problems, alloc.id, &RestartProblem::allocation) == 0) {
+                continue;
+            }
+            const Result<Allocation> now = actions_.read_allocation(
+                replacements.contains(alloc.id) ? replacements.at(alloc.id) : alloc.id
+            );
+            if (!now || read_state(*now) < InstanceState::Serving) {
+                out.insert(alloc.group);
+            }
+        }
+        return out;
+    }
+
+    /// The gate protects the rest of a broken group. Nothing else would protect the others.
+    void spare_other_groups(const std::set<std::string>& broken) {
+        const std::size_t spared = std::erase_if(queue_, [&](const RestartTurn& turn) {
+            return turn.state == InstanceState::Serving && !broken.contains(turn.alloc.group);
+        });
+        if (spared > 0) {
+            report_.problems.push_back(
+                {"The other groups were not restarted, because the same could happen to them. To "
+                 "restart them anyway, run this command again with -yes.",
+                 true}
+            );
         }
     }
 

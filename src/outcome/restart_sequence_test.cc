@@ -517,7 +517,7 @@ TEST(RestartSequence, ABrokenGroupDoesNotKeepAnotherFromRestarting) {
                  .ignores_errors = ignores_errors}
             );
             EXPECT_FALSE(job.restart_job().problems.empty());
-            EXPECT_EQ(job.left_out(), ignores_errors ? 1 : 2) << "-on-error=fail stops at once";
+            EXPECT_EQ(job.left_out(), 2) << "what has broken web may break api too";
             EXPECT_FALSE(job.restart_job().problems.empty());
             EXPECT_EQ(job.left_out(), 1) << "only the other instance of web stays";
             EXPECT_EQ(job.broken(), 1);

@@ -171,6 +171,11 @@ outcome::HealthRule observe_health_rule(Doc group) {
     outcome::HealthRule out{
         has_checks(group) || std::ranges::any_of(group["Tasks"].list(), keeps_checks)
     };
+    for (const Doc task : group["Tasks"].list()) {
+        if (task["Lifecycle"].is_null()) {
+            out.main_tasks.push_back(task["Name"].text());
+        }
+    }
     if (const Doc update = group["Update"]; update["HealthyDeadline"].integer() > 0) {
         out.min_healthy_time = Duration{update["MinHealthyTime"].integer()};
         out.deadline = Duration{update["HealthyDeadline"].integer()};

@@ -16,6 +16,8 @@ struct ScriptedReply {
     int status{200};
     std::string body;
     Headers headers;
+    /// Why the connection fails, if the status is 0.
+    ErrorReason reason{};
 };
 
 struct FakeWorld {

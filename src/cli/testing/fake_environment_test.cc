@@ -24,7 +24,7 @@ public:
             found->second.pop_front();
         }
         if (reply.status == 0) {
-            return fail(ErrorCode::Unavailable, "{}", reply.body);
+            return fail(reply.reason, ErrorCode::Unavailable, "{}", reply.body);
         }
         return HttpReply{.status = reply.status, .headers = reply.headers, .body = reply.body};
     }

@@ -47,8 +47,8 @@ def test_a_single_images_volume_keeps_its_files_from_the_first_update_on(world, 
         assert host.inside(container_of(world, "notes"), "cat /data/note /www/index.html") == f"kept\nnotes {image[-1]}"
         assert "-volume /www" in said and "-volume /data" not in said
     server.cli("job", "scale", "notes", "2")
-    containers = host.job_containers(server.api("/v1/job/notes/allocations")).values()
-    assert sorted(host.inside(one, "ls /data") for one in containers) == ["", "note"]
+    containers = [one for alloc in server.api("/v1/job/notes/allocations") for one in host.job_containers([alloc]).values()]
+    assert sorted(host.inside(one, "ls /data").strip() for one in containers) == ["", "note"]
     server.cli("job", "stop", "notes")
 
 

@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from commands.test_import import manager
 from harness import Cluster, until
+from private_network import long_test
 
 S = 1_000_000_000
 
@@ -94,7 +95,11 @@ def test_a_restart_that_breaks_one_group_spares_the_others_even_with_yes(agent, 
     service.api.put("/v1/jobs", {"Job": service.job})
     service.api.wait("the deployment", "/v1/job/groups/deployment", lambda found: (found["JobVersion"], found["Status"]) == (1, "successful"))
     service.configure("bad")
-    assert (service.restart("-yes").returncode, service.serving()) == (1, 1)
+    done = service.restart("-yes")
+    assert (done.returncode, service.serving()) == (1, 1), done.stdout + done.stderr
+    assert "run this command again" in done.stderr
+    service.restart("-yes")
+    assert service.serving() == 0
 
 
 def test_a_system_restart_ends_at_the_deadline_of_a_replacement_that_hangs(agent, tmp_path):
@@ -231,3 +236,18 @@ def test_a_token_that_cannot_list_jobs_can_reschedule():
         api.put("/v1/jobs", {"Job": {"ID": "web", "TaskGroups": [{"Name": "g", "Update": {"MaxParallel": 0}, "Tasks": [task]}]}})
         api.wait_allocs("web", lambda allocs: allocs[0]["ClientStatus"] == "running")
         assert "restarted successfully" in agent.cli("job", "restart", "-reschedule", "web", token=token).stdout
+
+
+@pytest.mark.parametrize("flag", [pytest.param("-all-tasks", marks=long_test), "-reschedule"])
+def test_an_instance_whose_prestart_task_hangs_does_not_serve(agent, tmp_path, flag):
+    name = f"prestart{flag}"
+    first = {"Name": "wait", "Driver": "raw_exec", "Lifecycle": {"Hook": "prestart"},
+             "Config": {"command": "/bin/sh", "args": ["-c", f"test ! -e {tmp_path}/hang || exec sleep 600"]}}
+    main = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sleep", "args": ["600"]}}
+    limits = {"MinHealthyTime": S // 10, "HealthyDeadline": 5 * S}
+    agent.api().put("/v1/jobs", {"Job": {"ID": name, "TaskGroups": [{"Name": "g", "Count": 2, "Update": limits, "Tasks": [first, main]}]}})
+    agent.api().wait("the deployment", f"/v1/job/{name}/deployment", lambda found: found["Status"] == "successful")
+    (tmp_path / "hang").touch()
+    done = agent.cli("job", "restart", "-yes", flag, name, check=False)
+    states = [one["TaskStates"]["t"]["State"] for one in agent.api().get(f"/v1/job/{name}/allocations")]
+    assert (done.returncode, states.count("running")) == (1, 1), done.stdout + done.stderr

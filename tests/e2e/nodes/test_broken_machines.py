@@ -79,7 +79,9 @@ def test_a_failing_check_holds_only_new_batch_work(tmp_path):
         agent = cluster.ready(client=options)
         batch = run(agent, job("batch", "raw_exec", shell("true")))
         running(agent, run(agent, job("service", "raw_exec", shell("exec sleep 1000"), kind="service")))
-        agent.api().wait_allocs(run(agent, job("repair", "raw_exec", shell("true"), kind="sysbatch")), lambda allocs: allocs[0]["ClientStatus"] == "complete")
+        repair = {"Name": "g", "Tasks": [{"Name": "t", "Driver": "raw_exec", "Config": shell("true")}]}
+        agent.api().put("/v1/jobs", {"Job": {"ID": "repair", "Type": "sysbatch", "TaskGroups": [repair]}})
+        agent.api().wait_allocs("repair", lambda allocs: allocs[0]["ClientStatus"] == "complete")
         until("the reason", lambda: "fails: /scratch is not mounted" in problems(agent))
         body.write_text("echo waiting for NFS; exec sleep 1000\n")
         until("the hang", lambda: "has not ended within 1s, after: waiting for NFS" in problems(agent))
