@@ -69,6 +69,9 @@ Result<std::vector<BridgeRules>> desired_rules(const BridgeConfig& config) {
             }
         }
     }
+    for (BridgeRules& rules : out) {
+        std::ranges::stable_sort(rules.forwards, {}, &PortForward::is_borrowed);
+    }
     return out;
 }
 
@@ -132,7 +135,20 @@ Result<void> update_attachment(
     return {};
 }
 
+/// Returns true unless another program has this port of 127.0.0.1, or has ever had it. A rule would
+/// take its connections, also if it merely starts later after a reboot.
+bool may_borrow_loopback_port(const BridgeConfig& config, std::int64_t port) {
+    const std::string mark = fmt::format("{}/taken-loopback-port-{}", config.directory, port);
+    if (is_loopback_port_free(port)) {
+        return !io::exists(mark);
+    }
+    static_cast<void>(io::make_directories(config.directory));
+    static_cast<void>(io::write_file_atomic(mark, ""));
+    return false;
+}
+
 Result<void> add_forwards(
+    const BridgeConfig& config,
     const std::vector<model::AllocatedPortMapping>& ports,
     const std::string& address,
     BridgeAttachment& out
@@ -152,13 +168,12 @@ Result<void> add_forwards(
                 inside
             );
         }
-        // The rule would take the connections from the program that has the port.
-        if (port.label.starts_with(model::kLocalhostPortPrefix) &&
-            !is_loopback_port_free(port.value)) {
+        const bool is_borrowed = port.label.starts_with(model::kLocalhostPortPrefix);
+        if (is_borrowed && !may_borrow_loopback_port(config, port.value)) {
             continue;
         }
         if (host.empty() || host.contains(':') == address.contains(':')) {
-            out.forwards.push_back({host, port.value, address, inside});
+            out.forwards.push_back({host, port.value, address, inside, is_borrowed});
         }
     }
     return {};
@@ -215,7 +230,7 @@ Result<model::AllocNetworkStatus> attach_to_bridge(
         (subnet.is_ipv6() ? status.address_ipv6 : status.address) = address;
         port.addresses.push_back({subnet, address});
         attachment.addresses.push_back(address);
-        NL_TRY_VOID(add_forwards(ports, address, attachment));
+        NL_TRY_VOID(add_forwards(config, ports, address, attachment));
     }
     NL_TRY_VOID(connect_to_bridge(port));
     NL_TRY_VOID(update_attachment(config, alloc, &attachment));

@@ -23,7 +23,9 @@ struct PortForward {
     std::int64_t host_port{};
     std::string address;
     std::int64_t port{};
-    NL_FIELDS(PortForward, (1, host_ip), (2, host_port), (3, address), (4, port))
+    /// The job has not reserved this address, so the rule yields to that of a job which has.
+    bool is_borrowed{};
+    NL_FIELDS(PortForward, (1, host_ip), (2, host_port), (3, address), (4, port), (5, is_borrowed))
 };
 
 /// The desired rules for one address family. All strings must have been validated.
