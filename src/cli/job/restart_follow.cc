@@ -208,7 +208,11 @@ Result<outcome::Outcome> poll_restart_judge(
     const std::function<void(const std::string&)>& say
 ) {
     outcome::Outcome result;
-    for (Wait wait(context.env(), &api, {.subject = "the start", .interval = kRestartResultPoll});
+    for (Wait wait(
+             context.env(),
+             &api,
+             {.subject = "the restart of only this batch", .interval = kRestartResultPoll}
+         );
          result.is_waiting() && wait.next_round();) {
         const std::string last = result.reason;
         NL_TRY(result, judge(wait.elapsed()));
