@@ -23,6 +23,7 @@
 #include "model/answers/job_answers.h"
 #include "model/runs/submission.h"
 #include "model/runs/submission_numbers.h"
+#include "release/kept_volumes.h"
 #include "state/commands/alloc.h"
 #include "state/commands/eval.h"
 #include "state/commands/job.h"
@@ -615,6 +616,7 @@ Outcome revert_job(
     model::Job job = *wanted;
     job.version_tag.reset();
     job.stable = false;
+    release::keep_added_volumes(job, *current);
     choose_reverted_values(job, *current, body.restore_values, context);
     NL_TRY(const auto& admitted, admit_job(job, current.get(), body.policy_override, context));
     job.submit_time = context.wall.unix_ns;

@@ -1,5 +1,6 @@
 #include "server/updates/rollback.h"
 
+#include "release/kept_volumes.h"
 #include "state/commands/job.h"
 
 #include <fmt/format.h>
@@ -30,7 +31,11 @@ Rollback plan_rollback(
         return out;
     }
     const auto current = snapshot.job(deployment.namespace_, deployment.job_id);
-    if (current == nullptr || !state::commands::spec_changed(*current, *stable)) {
+    auto job = std::make_shared<model::Job>(*stable);
+    if (current != nullptr) {
+        release::keep_added_volumes(*job, *current);
+    }
+    if (current == nullptr || !state::commands::spec_changed(*current, *job)) {
         out.description += fmt::format(
             " - not rolling back to stable job version {} as current job has same specification",
             stable->version
@@ -47,7 +52,6 @@ Rollback plan_rollback(
     }
     out.description += fmt::format(" - rolling back to job version {}", stable->version);
     out.check_index = current->job_modify_index;
-    auto job = std::make_shared<model::Job>(*stable);
     job->version_tag.reset();
     job->stable = false;
     out.job = std::move(job);

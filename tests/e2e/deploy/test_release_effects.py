@@ -16,6 +16,7 @@ def world():
         for number in "12":
             host.make_image(f"local/app:{number}", f"app {number}")
             host.make_image(f"local/notes:{number}", f"notes {number}", "VOLUME /data /www")
+        host.make_image("local/notes:broken", "broken", "VOLUME /data", 'CMD ["false"]')
         yield site.server, host
 
 
@@ -42,10 +43,14 @@ def test_a_single_images_volume_keeps_its_files_from_the_first_update_on(world, 
     (project / "notes.nomad.hcl").write_text(job)
     host.run(BINARY, "job", "run", "-var", "image=local/notes:old", "notes.nomad.hcl", cwd=project)
     host.inside(container_of(world, "notes"), "echo kept > /data/note")
+    host.deploy(project, "-image", "local/notes:broken", code=1)
+    until("the revert", lambda: host.run("docker", "exec", container_of(world, "notes"), "cat", "/data/note", code=None).stdout == "kept\n")
     for image in ("local/notes:2", "local/notes:1"):
         said = host.deploy(project, "-image", image).stderr
         assert host.inside(container_of(world, "notes"), "cat /data/note /www/index.html") == f"kept\nnotes {image[-1]}"
         assert "-volume /www" in said and "-volume /data" not in said
+    server.cli("job", "revert", "notes", "0")
+    assert host.inside(container_of(world, "notes"), "cat /data/note") == "kept\n"
     server.cli("job", "scale", "notes", "2")
     containers = [one for alloc in server.api("/v1/job/notes/allocations") for one in host.job_containers([alloc]).values()]
     assert sorted(host.inside(one, "ls /data").strip() for one in containers) == ["", "note"]
@@ -78,6 +83,28 @@ def test_a_fixed_port_answers_on_localhost_unless_that_is_taken(world, tmp_path,
     assert fetch(host, port + 1) == "a proxy"
     assert "enabled = true" not in said, "the node allows volumes already"
     server.cli("job", "stop", project.name)
+
+
+@long_test
+def test_localhost_stays_with_whoever_has_asked_for_it(world, tmp_path):
+    server, host = world
+    (tmp_path / "index.html").write_text("a proxy")
+    serve = [*host.machine.before, "busybox", "httpd", "-f", "-p", "127.0.0.1:7301", "-h", tmp_path]
+    open_ports = compose(tmp_path / "open", image="local/app:1", ports=["7300:8080", "7301:8080"])
+    # As after a reboot, the proxy starts after the container the second time.
+    for step in (lambda: host.deploy(open_ports, "-port", "0"), lambda: None):
+        with subprocess.Popen(serve) as proxy:
+            try:
+                until("the proxy to answer", lambda: fetch(host, 7301) == "a proxy")
+                step()
+            finally:
+                proxy.kill()
+        server.cli("job", "restart", "-reschedule", "open")
+    host.deploy(compose(tmp_path / "local", image="local/app:2", ports=["127.0.0.1:7300:8080"]), "-port", "0")
+    for _ in range(2):
+        until("the project that has asked for localhost", lambda: fetch(host, 7300) == "app 2")
+        server.cli("job", "restart", "-reschedule", "open")
+    server.cli("job", "stop", "-yes", "open", "local")
 
 
 @pytest.mark.skipif(not earlier_release("5a15e72"), reason="NL_OLD_BINARY does not name 5a15e72")
