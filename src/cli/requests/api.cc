@@ -168,18 +168,19 @@ std::string Api::cure(const Error& error) const {
     if (settings_.address.find("://") == std::string::npos && !settings_.address.empty()) {
         return "; " + no_scheme(settings_.address);
     }
-    switch (error.reason) {
-        case ErrorReason::CannotConnect:
-            return " (is an agent running? Set its address with -address or NOMAD_ADDR)";
-        case ErrorReason::UntrustedAuthority:
-            return " (set the CA certificate with -ca-cert or NOMAD_CACERT)";
-        case ErrorReason::WrongServerName:
-            return " (set the expected name with -tls-server-name or NOMAD_TLS_SERVER_NAME)";
-        case ErrorReason::ClientCertificateRequired:
-            return " (set -client-cert and -client-key, or NOMAD_CLIENT_CERT and NOMAD_CLIENT_KEY)";
-        default:
-            return "";
-    }
+    using Cure = std::pair<ErrorReason, const char*>;
+    constexpr std::array<Cure, 4> kCures{{
+        {ErrorReason::CannotConnect,
+         " (is an agent running? Set its address with -address or NOMAD_ADDR)"},
+        {ErrorReason::UntrustedAuthority,
+         " (set the CA certificate with -ca-cert or NOMAD_CACERT)"},
+        {ErrorReason::WrongServerName,
+         " (set the expected name with -tls-server-name or NOMAD_TLS_SERVER_NAME)"},
+        {ErrorReason::ClientCertificateRequired,
+         " (set -client-cert and -client-key, or NOMAD_CLIENT_CERT and NOMAD_CLIENT_KEY)"},
+    }};
+    const auto* const cure = std::ranges::find(kCures, error.reason, &Cure::first);
+    return cure == kCures.end() ? "" : cure->second;
 }
 
 Error Api::refusal(const HttpReply& reply) {

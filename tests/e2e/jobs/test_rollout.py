@@ -165,14 +165,14 @@ def test_what_runs_to_its_end_has_no_turns(agent):
 
 def test_a_corrected_value_ends_the_delay_before_a_restart(agent, tmp_path):
     api = agent.api()
-    template = {"EmbeddedTmpl": 'MODE={{ with nomadVar "nomad/jobs/mended" }}{{ .MODE }}{{ end }}', "DestPath": "local/env", "Envvars": True, "ChangeMode": "rollout"}
+    template = {"EmbeddedTmpl": 'MODE={{ with nomadVar "nomad/jobs/repaired" }}{{ .MODE }}{{ end }}', "DestPath": "local/env", "Envvars": True, "ChangeMode": "rollout"}
     task = {"Name": "t", "Driver": "raw_exec", "Templates": [template],
             "Config": {"command": "/bin/sh", "args": ["-c", f"echo $MODE >> {tmp_path}/starts; test $MODE != bad && exec sleep 600"]}}
     policy = {"Attempts": 5, "Interval": 7200 * 10**9, "Delay": 600 * 10**9, "Mode": "delay"}
-    agent.cli("var", "put", "nomad/jobs/mended", "MODE=first")
-    api.put("/v1/jobs", {"Job": {"ID": "mended", "TaskGroups": [{"Name": "g", "RestartPolicy": policy, "Update": {"MinHealthyTime": 10**8}, "Tasks": [task]}]}})
-    api.wait("the deployment", "/v1/job/mended/deployment", lambda found: found["Status"] == "successful")
-    agent.cli("var", "put", "-force", "nomad/jobs/mended", "MODE=bad")
-    api.wait_allocs("mended", lambda allocs: "Terminated" in [one["Type"] for one in allocs[0]["TaskStates"]["t"]["Events"] if one["ExitCode"] == 1])
-    agent.cli("var", "set", "nomad/jobs/mended", "MODE=good")
+    agent.cli("var", "put", "nomad/jobs/repaired", "MODE=first")
+    api.put("/v1/jobs", {"Job": {"ID": "repaired", "TaskGroups": [{"Name": "g", "RestartPolicy": policy, "Update": {"MinHealthyTime": 10**8}, "Tasks": [task]}]}})
+    api.wait("the deployment", "/v1/job/repaired/deployment", lambda found: found["Status"] == "successful")
+    agent.cli("var", "put", "-force", "nomad/jobs/repaired", "MODE=bad")
+    api.wait_allocs("repaired", lambda allocs: "Terminated" in [one["Type"] for one in allocs[0]["TaskStates"]["t"]["Events"] if one["ExitCode"] == 1])
+    agent.cli("var", "set", "nomad/jobs/repaired", "MODE=good")
     assert (tmp_path / "starts").read_text().split() == ["first", "bad", "good"]
