@@ -26,8 +26,15 @@ foreach(file IN LISTS e2e)
     ENVIRONMENT "NOMAD_LITE=${NL_TESTED_PROGRAM};NL_SIM=${CMAKE_BINARY_DIR}/bin/sim;PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
-# Long, because they wait for what users would wait for: deadlines, delays, schedules. They begin early.
-set_tests_properties(e2e/job_lives e2e/steps_cases e2e/job_operators e2e/multiregion e2e/manual e2e/first_month e2e/drill e2e/compose_differential e2e/compose_takeover PROPERTIES COST 500)
+# The longest files begin first, so that none runs alone at the end. A new clone has no times of its own yet.
+file(STRINGS durations.txt durations REGEX "^[^#]")
+foreach(row IN LISTS durations)
+  string(REPLACE " " ";" row "${row}")
+  list(POP_FRONT row seconds name)
+  if(TEST ${name})
+    set_tests_properties(${name} PROPERTIES COST ${seconds})
+  endif()
+endforeach()
 if(DEFINED ENV{NL_DRILL_SEEDS})
   set_tests_properties(e2e/drill PROPERTIES TIMEOUT 18000)
 endif()
@@ -38,7 +45,7 @@ foreach(name compose deploy_containers deploy_docker dns driver_containerd drive
   set_tests_properties(e2e/${name} PROPERTIES RESOURCE_LOCK machine COST 1500)
 endforeach()
 
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS quick_suite.txt)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS quick_suite.txt durations.txt)
 file(STRINGS quick_suite.txt quick REGEX "^[^#]")
 string(REPLACE " " ";" quick "${quick}")
 list(TRANSFORM quick PREPEND e2e/)

@@ -13,6 +13,7 @@ from xml.etree import ElementTree
 
 RETRIES_MAX = 2
 SLOWEST_SHOWN = 15
+RECORDED_SECONDS_MIN = 15
 # How an agent, the test harness and a shell report a crash or an internal error.
 BUG = re.compile(r"nomad-lite crashed|nomad-lite: assertion failed|internal error|ended by signal|Segmentation fault|core dumped|terminate called")
 
@@ -70,9 +71,18 @@ def retryable(results: Path) -> list[str]:
     return list(failed)
 
 
+def durations(results: Path) -> list[tuple[float, str]]:
+    """Returns each test program's seconds and name, longest first."""
+    return sorted(((float(entry.get("time", 0)), entry.get("name", "")) for entry in ElementTree.parse(results / "ctest.xml").iter("testcase")), reverse=True)
+
+
 def print_slowest(results: Path) -> None:
-    times = sorted(((float(entry.get("time", 0)), entry.get("name", "")) for entry in ElementTree.parse(results / "ctest.xml").iter("testcase")), reverse=True)
-    print("Slowest:", *(f"    {seconds:6.0f} s  {name}" for seconds, name in times[:SLOWEST_SHOWN]), sep="\n")
+    print("Slowest:", *(f"    {seconds:6.0f} s  {name}" for seconds, name in durations(results)[:SLOWEST_SHOWN]), sep="\n")
+
+
+def print_durations(results: Path) -> None:
+    print("# The seconds of the longer end-to-end files. After ./test --all: tools/test_summary.py --durations build/release/results > tests/durations.txt")
+    print(*(f"{seconds:.0f} {name}" for seconds, name in durations(results) if name.startswith("e2e/") and seconds >= RECORDED_SECONDS_MIN), sep="\n")
 
 
 def main() -> None:
@@ -80,7 +90,11 @@ def main() -> None:
     parser.add_argument("results", metavar="RESULTS", type=Path)
     parser.add_argument("--check-skips", metavar="FILE", type=Path, help="only check that FILE lists the reason for every skip")
     parser.add_argument("--retryable", action="store_true", help="only list the failed programs, or fail unless they may all run again")
+    parser.add_argument("--durations", action="store_true", help="only print the contents of tests/durations.txt")
     options = parser.parse_args()
+    if options.durations:
+        print_durations(options.results)
+        return
     if options.retryable:
         print(*retryable(options.results))
         return

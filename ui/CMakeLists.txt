@@ -1,9 +1,12 @@
 # Tests of the web interface. src/api/CMakeLists.txt builds it.
+# Browsers take more CPU than any other test, so the remaining files are left to tools/long_tests.
+set(e2e_files access array drill network overview queue region workflow)
+list(TRANSFORM e2e_files REPLACE ".+" "e2e/\\0.test.ts")
 foreach(kind unit e2e)
-  add_test(NAME ui/${kind} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check ${kind})
+  add_test(NAME ui/${kind} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check ${kind} ${${kind}_files})
   set_tests_properties(ui/${kind} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900
     ENVIRONMENT "NL_UI=${NL_UI};NOMAD_LITE=${NL_TESTED_PROGRAM}")
 endforeach()
 set_tests_properties(ui/unit PROPERTIES LABELS unit PROCESSORS 2)
-# This is the longest test, so it starts first. It runs two browsers at a time, next to other tests that take most of the CPU.
+# It runs two browsers at a time, next to other tests that take most of the CPU.
 set_tests_properties(ui/e2e PROPERTIES LABELS ui PROCESSORS 2 COST 2000 TIMEOUT 3000)

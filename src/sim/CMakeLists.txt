@@ -1,7 +1,7 @@
 nl_module(sim test DEPS base env jobspec raft state sched storage fakes server client dns routing)
 if(TEST unit/sim)
   # Starts early, or it would run alone at the end of the suite.
-  # It computes for seven minutes on a slow core, and the other tests may leave it only a quarter of one.
+  # It computes for minutes on a slow core, and the other tests may leave it only a quarter of one.
   math(EXPR sim_timeout "${NL_UNIT_TIMEOUT} * 2")
   set_tests_properties(unit/sim PROPERTIES COST 400 LABELS sim TIMEOUT ${sim_timeout})
 endif()

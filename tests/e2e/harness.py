@@ -45,6 +45,12 @@ def earlier_release(commit):
     return next((path for path in os.environ.get("NL_OLD_BINARY", "").split(":") if commit in path), "")
 
 
+def earlier_releases():
+    """Returns the programs in NL_OLD_BINARY for a test that takes each in turn: all of them with NL_LONG, and otherwise the first and the last."""
+    paths = [path for path in os.environ.get("NL_OLD_BINARY", "").split(":") if path]
+    return paths if "NL_LONG" in os.environ else paths[:1] + paths[1:][-1:]
+
+
 def slowdown():
     """What a limit on time is multiplied by: the processes that want each core, 1 on an idle machine."""
     return SLOWDOWN * max(1.0, os.getloadavg()[0] / os.cpu_count())

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
+
 namespace nl::sim {
 namespace {
 
@@ -37,6 +39,13 @@ LifeOutcome all(Run run, const LifeFaults& faults, std::uint64_t seeds) {
     return sum;
 }
 
+/// Runs all of the seeds in the long tests, and otherwise the first quarter.
+std::string violation_in(Run run, const LifeFaults& faults, std::uint64_t seeds) {
+    // NOLINTNEXTLINE(concurrency-mt-unsafe): no test changes the environment.
+    const bool is_long = std::getenv("NL_LONG") != nullptr;
+    return all(run, faults, is_long ? seeds : (seeds + 3) / 4).violation;
+}
+
 TEST(JobLife, UpdatesKeepTheirPromises) {
     const LifeOutcome out = all(run_updates, {}, 100);
     ASSERT_EQ(out.violation, "");
@@ -46,13 +55,13 @@ TEST(JobLife, UpdatesKeepTheirPromises) {
     EXPECT_GT(out.promoted, 5U);
 }
 TEST(JobLife, UpdatesWhileLeadersFall) {
-    ASSERT_EQ(all(run_updates, {.leader_loss = true, .lost_commands = true}, 400).violation, "");
+    ASSERT_EQ(violation_in(run_updates, {.leader_loss = true, .lost_commands = true}, 400), "");
 }
 TEST(JobLife, UpdatesWhileCalendarsJump) {
-    ASSERT_EQ(all(run_updates, {.leader_loss = true, .clock_jumps = true}, 400).violation, "");
+    ASSERT_EQ(violation_in(run_updates, {.leader_loss = true, .clock_jumps = true}, 400), "");
 }
 TEST(JobLife, UpdatesWhileNodesAreLost) {
-    ASSERT_EQ(all(run_updates, kEverything, 400).violation, "");
+    ASSERT_EQ(violation_in(run_updates, kEverything, 400), "");
 }
 
 TEST(JobLife, EveryWaitEndsOrIsNamedOnFullNodes) {
@@ -73,7 +82,7 @@ TEST(JobLife, EveryWaitEndsOrIsNamedOnFullNodes) {
           run_guarantees,
           run_convergence,
           run_instances}) {
-        EXPECT_EQ(all(run, faults, 20).violation, "");
+        EXPECT_EQ(violation_in(run, faults, 20), "");
     }
     faults.full_disks = true;
     // A task that does not stop holds a drain up.
@@ -110,14 +119,14 @@ TEST(JobLife, ShortPartitionsStartOnlySpares) {
     EXPECT_GT(out.successful, 30U) << "spares requested";
     LifeFaults faults = kEverything;
     faults.full_nodes = true;
-    ASSERT_EQ(all(run_spares, faults, 30).violation, "");
+    ASSERT_EQ(violation_in(run_spares, faults, 30), "");
 }
 
 TEST(JobLife, SystemJobsReachEveryNodeWhateverTheyRaceWith) {
     const LifeOutcome out = all(run_system_races, {}, 10);
     ASSERT_EQ(out.violation, "");
     EXPECT_GT(out.successful, 500U) << "allocations found";
-    ASSERT_EQ(all(run_system_races, kEverything, 20).violation, "");
+    ASSERT_EQ(violation_in(run_system_races, kEverything, 20), "");
 }
 
 TEST(JobLife, VolumesHaveOneWriterWhilePluginsFailAndLeadersFall) {
@@ -127,7 +136,7 @@ TEST(JobLife, VolumesHaveOneWriterWhilePluginsFailAndLeadersFall) {
     EXPECT_GT(out.failed, 500U);
 }
 TEST(JobLife, VolumesFollowTheirJobsWhileNodesAreLost) {
-    ASSERT_EQ(all(run_volumes, kEverything, 150).violation, "");
+    ASSERT_EQ(violation_in(run_volumes, kEverything, 150), "");
 }
 
 TEST(JobLife, GuaranteesHoldThroughMixedOperations) {
@@ -137,7 +146,7 @@ TEST(JobLife, GuaranteesHoldThroughMixedOperations) {
     EXPECT_GT(out.promoted, 5U);
     EXPECT_GT(out.failed, 30U);
     EXPECT_GT(out.reverted, 30U);
-    ASSERT_EQ(all(run_guarantees, kEverything, 60).violation, "");
+    ASSERT_EQ(violation_in(run_guarantees, kEverything, 60), "");
 }
 TEST(JobLife, GuaranteesHoldInRareHistories) {
     // A promoted canary next to a failed allocation that waits to be rescheduled.
@@ -162,7 +171,7 @@ TEST(JobLife, ClustersConvergeWithoutANewRelease) {
     ASSERT_EQ(out.violation, "");
     EXPECT_GT(out.successful, 100U) << "groups counted";
     EXPECT_GT(out.failed, 30U);
-    ASSERT_EQ(all(run_convergence, kEverything, 60).violation, "");
+    ASSERT_EQ(violation_in(run_convergence, kEverything, 60), "");
 }
 
 TEST(JobLife, InstancesKeepTheirDataAndConverge) {
@@ -205,9 +214,9 @@ TEST(JobLife, GroupsAreDeployedTogether) {
     EXPECT_GT(out.promoted, 20U);
 }
 TEST(JobLife, GroupsUnderFaults) {
-    ASSERT_EQ(all(run_groups, {.leader_loss = true, .lost_commands = true}, 100).violation, "");
-    ASSERT_EQ(all(run_groups, {.leader_loss = true, .clock_jumps = true}, 100).violation, "");
-    ASSERT_EQ(all(run_groups, kEverything, 100).violation, "");
+    ASSERT_EQ(violation_in(run_groups, {.leader_loss = true, .lost_commands = true}, 100), "");
+    ASSERT_EQ(violation_in(run_groups, {.leader_loss = true, .clock_jumps = true}, 100), "");
+    ASSERT_EQ(violation_in(run_groups, kEverything, 100), "");
 }
 
 TEST(JobLife, SystemJobsAreUpdatedNodeByNode) {
@@ -219,30 +228,30 @@ TEST(JobLife, SystemJobsAreUpdatedNodeByNode) {
 }
 TEST(JobLife, SystemJobsUnderFaults) {
     ASSERT_EQ(
-        all(run_system_updates, {.leader_loss = true, .lost_commands = true}, 100).violation, ""
+        violation_in(run_system_updates, {.leader_loss = true, .lost_commands = true}, 100), ""
     );
     ASSERT_EQ(
-        all(run_system_updates, {.leader_loss = true, .clock_jumps = true}, 100).violation, ""
+        violation_in(run_system_updates, {.leader_loss = true, .clock_jumps = true}, 100), ""
     );
-    ASSERT_EQ(all(run_system_updates, kEverything, 150).violation, "");
+    ASSERT_EQ(violation_in(run_system_updates, kEverything, 150), "");
 }
 
 TEST(JobLife, NothingRunsLongerThanItMay) {
     const LifeOutcome out = all(run_limits, {}, 100);
     ASSERT_EQ(out.violation, "");
     EXPECT_GT(out.failed, 100U) << "ended for their time";
-    ASSERT_EQ(all(run_limits, {.leader_loss = true, .lost_commands = true}, 50).violation, "");
-    ASSERT_EQ(all(run_limits, {.node_loss = true}, 100).violation, "");
-    ASSERT_EQ(all(run_limits, kEverything, 100).violation, "");
+    ASSERT_EQ(violation_in(run_limits, {.leader_loss = true, .lost_commands = true}, 50), "");
+    ASSERT_EQ(violation_in(run_limits, {.node_loss = true}, 100), "");
+    ASSERT_EQ(violation_in(run_limits, kEverything, 100), "");
 }
 
 TEST(JobLife, ServicesAreTakenBackBeforeTheyEnd) {
     const LifeOutcome out = all(run_switches, {}, 100);
     ASSERT_EQ(out.violation, "");
     EXPECT_GT(out.successful, 300U) << "ended in order";
-    ASSERT_EQ(all(run_switches, {.leader_loss = true, .lost_commands = true}, 50).violation, "");
-    ASSERT_EQ(all(run_switches, {.leader_loss = true, .clock_jumps = true}, 50).violation, "");
-    ASSERT_EQ(all(run_switches, kEverything, 50).violation, "");
+    ASSERT_EQ(violation_in(run_switches, {.leader_loss = true, .lost_commands = true}, 50), "");
+    ASSERT_EQ(violation_in(run_switches, {.leader_loss = true, .clock_jumps = true}, 50), "");
+    ASSERT_EQ(violation_in(run_switches, kEverything, 50), "");
 }
 
 TEST(JobLife, ChangedFilesAreTakenInTurn) {
@@ -250,9 +259,9 @@ TEST(JobLife, ChangedFilesAreTakenInTurn) {
     ASSERT_EQ(out.violation, "");
     EXPECT_EQ(out.successful, 100U);
     EXPECT_GT(out.failed, 10U);
-    ASSERT_EQ(all(run_rollouts, {.leader_loss = true, .lost_commands = true}, 100).violation, "");
-    ASSERT_EQ(all(run_rollouts, {.leader_loss = true, .clock_jumps = true}, 100).violation, "");
-    ASSERT_EQ(all(run_rollouts, kEverything, 100).violation, "");
+    ASSERT_EQ(violation_in(run_rollouts, {.leader_loss = true, .lost_commands = true}, 100), "");
+    ASSERT_EQ(violation_in(run_rollouts, {.leader_loss = true, .clock_jumps = true}, 100), "");
+    ASSERT_EQ(violation_in(run_rollouts, kEverything, 100), "");
 }
 
 TEST(JobLife, RebalancingKeepsItsPromises) {
@@ -261,9 +270,9 @@ TEST(JobLife, RebalancingKeepsItsPromises) {
     EXPECT_GT(out.successful, 100U) << "moved";
 }
 TEST(JobLife, RebalancingUnderFaults) {
-    ASSERT_EQ(all(run_rebalances, {.leader_loss = true, .lost_commands = true}, 100).violation, "");
-    ASSERT_EQ(all(run_rebalances, {.leader_loss = true, .clock_jumps = true}, 100).violation, "");
-    ASSERT_EQ(all(run_rebalances, kEverything, 100).violation, "");
+    ASSERT_EQ(violation_in(run_rebalances, {.leader_loss = true, .lost_commands = true}, 100), "");
+    ASSERT_EQ(violation_in(run_rebalances, {.leader_loss = true, .clock_jumps = true}, 100), "");
+    ASSERT_EQ(violation_in(run_rebalances, kEverything, 100), "");
 }
 
 TEST(JobLife, WhatTakesInstancesAwayTakesTurns) {
@@ -272,14 +281,14 @@ TEST(JobLife, WhatTakesInstancesAwayTakesTurns) {
     EXPECT_EQ(out.successful, 60U);
     EXPECT_GT(out.promoted, 1000U) << "asked for";
     const LifeFaults losses{.leader_loss = true, .lost_commands = true, .node_loss = true};
-    ASSERT_EQ(all(run_disruptions, losses, 100).violation, "");
+    ASSERT_EQ(violation_in(run_disruptions, losses, 100), "");
 }
 
 TEST(JobLife, ServicesAreFoundOnEveryNode) {
     const LifeOutcome out = all(run_names, {}, 60);
     ASSERT_EQ(out.violation, "");
     EXPECT_GT(out.successful, 10'000U) << "questions answered";
-    ASSERT_EQ(all(run_names, kEverything, 100).violation, "");
+    ASSERT_EQ(violation_in(run_names, kEverything, 100), "");
 }
 
 TEST(JobLife, ScalingFollowsTheLoad) {
@@ -289,9 +298,9 @@ TEST(JobLife, ScalingFollowsTheLoad) {
     EXPECT_GT(out.promoted, 500U) << "scaled";
 }
 TEST(JobLife, ScalingUnderFaults) {
-    ASSERT_EQ(all(run_scaling, {.leader_loss = true, .lost_commands = true}, 200).violation, "");
-    ASSERT_EQ(all(run_scaling, {.leader_loss = true, .clock_jumps = true}, 200).violation, "");
-    ASSERT_EQ(all(run_scaling, kEverything, 200).violation, "");
+    ASSERT_EQ(violation_in(run_scaling, {.leader_loss = true, .lost_commands = true}, 200), "");
+    ASSERT_EQ(violation_in(run_scaling, {.leader_loss = true, .clock_jumps = true}, 200), "");
+    ASSERT_EQ(violation_in(run_scaling, kEverything, 200), "");
 }
 
 TEST(JobLife, DrainsKeepTheirPromises) {
@@ -300,16 +309,16 @@ TEST(JobLife, DrainsKeepTheirPromises) {
     EXPECT_GT(out.promoted, 100U);
 }
 TEST(JobLife, DrainsUnderFaults) {
-    ASSERT_EQ(all(run_drains, {.leader_loss = true, .lost_commands = true}, 100).violation, "");
-    ASSERT_EQ(all(run_drains, kEverything, 150).violation, "");
+    ASSERT_EQ(violation_in(run_drains, {.leader_loss = true, .lost_commands = true}, 100), "");
+    ASSERT_EQ(violation_in(run_drains, kEverything, 150), "");
 }
 
 TEST(JobLife, BatchesComplete) {
-    ASSERT_EQ(all(run_batches, {}, 100).violation, "");
+    ASSERT_EQ(violation_in(run_batches, {}, 100), "");
 }
 TEST(JobLife, BatchesUnderFaults) {
-    ASSERT_EQ(all(run_batches, {.leader_loss = true, .lost_commands = true}, 100).violation, "");
-    ASSERT_EQ(all(run_batches, kEverything, 150).violation, "");
+    ASSERT_EQ(violation_in(run_batches, {.leader_loss = true, .lost_commands = true}, 100), "");
+    ASSERT_EQ(violation_in(run_batches, kEverything, 150), "");
 }
 
 TEST(JobLife, WorkflowsEndAsTheirOutcomesSay) {
@@ -319,10 +328,10 @@ TEST(JobLife, WorkflowsEndAsTheirOutcomesSay) {
     EXPECT_GT(out.failed, 50U) << "cancelled";
 }
 TEST(JobLife, WorkflowsUnderFaults) {
-    ASSERT_EQ(all(run_steps, {.leader_loss = true, .lost_commands = true}, 300).violation, "");
-    ASSERT_EQ(all(run_steps, {.leader_loss = true, .clock_jumps = true}, 100).violation, "");
-    ASSERT_EQ(all(run_steps, {.full_disks = true}, 100).violation, "");
-    ASSERT_EQ(all(run_steps, kFullDisksToo, 300).violation, "");
+    ASSERT_EQ(violation_in(run_steps, {.leader_loss = true, .lost_commands = true}, 300), "");
+    ASSERT_EQ(violation_in(run_steps, {.leader_loss = true, .clock_jumps = true}, 100), "");
+    ASSERT_EQ(violation_in(run_steps, {.full_disks = true}, 100), "");
+    ASSERT_EQ(violation_in(run_steps, kFullDisksToo, 300), "");
 }
 
 TEST(JobLife, LostEndsOfEvaluationsAreWrittenAgain) {
@@ -338,8 +347,8 @@ TEST(JobLife, ServicesEndWithTheirCount) {
     EXPECT_GT(out.promoted, 500U) << "scaled";
 }
 TEST(JobLife, ServicesUnderFaults) {
-    ASSERT_EQ(all(run_services, {.leader_loss = true, .node_loss = true}, 300).violation, "");
-    ASSERT_EQ(all(run_services, kEverything, 300).violation, "");
+    ASSERT_EQ(violation_in(run_services, {.leader_loss = true, .node_loss = true}, 300), "");
+    ASSERT_EQ(violation_in(run_services, kEverything, 300), "");
 }
 
 TEST(JobLife, SchedulesKeepTheirTimes) {
@@ -348,8 +357,8 @@ TEST(JobLife, SchedulesKeepTheirTimes) {
     EXPECT_GT(out.successful, 15U * 20U) << "launched";
 }
 TEST(JobLife, SchedulesUnderFaults) {
-    ASSERT_EQ(all(run_schedules, {.leader_loss = true, .lost_commands = true}, 15).violation, "");
-    ASSERT_EQ(all(run_schedules, kEverything, 15).violation, "");
+    ASSERT_EQ(violation_in(run_schedules, {.leader_loss = true, .lost_commands = true}, 15), "");
+    ASSERT_EQ(violation_in(run_schedules, kEverything, 15), "");
 }
 
 }  // namespace

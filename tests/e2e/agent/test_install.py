@@ -12,6 +12,7 @@ import urllib.request
 import pytest
 from harness import BINARY, ROOT, Cluster, free_port, until
 from installed import ON_LOOPBACK, Machine
+from private_network import long_test
 
 # Makes the process see kernel version 2.6.
 OLD_KERNEL = ("setarch", "--uname-2.6")
@@ -92,6 +93,7 @@ def voters(machine):
     return sorted(server["Node"].split(".")[0] for server in servers if server["Voter"])
 
 
+@long_test
 def test_uninstalling_servers_never_breaks_quorum(cluster):
     def server(name):
         """Creates a server whose RPC port survives a restart."""

@@ -13,6 +13,7 @@ import pytest
 from driver_support import running
 from harness import BINARY, DEADLINE, ROOT, Cluster, command_of, processes_in, until
 from manual_pages import INSTALLED, run_script
+from private_network import long_test
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the exec driver needs root")
 
@@ -255,6 +256,7 @@ def test_items_share_an_upload_but_not_their_writes(agent, tmp_path):
     assert results == [[results[0][0], name] for name in ("a.in", "b.in", "c.in")]
 
 
+@long_test
 def test_a_shared_upload_outlasts_the_agent_and_a_reboot(tmp_path):
     write(tmp_path, {"work/a.in": "", "work/large": "x" * (1 << 20)})
     with Cluster() as cluster:

@@ -13,6 +13,7 @@ import netns
 import pytest
 from harness import DEADLINE, Cluster, free_port, until
 from installed import Machine
+from private_network import long_test
 
 RENEWED = "certificate renewed"
 # Several certificate lifetimes pass during the test. A renewal may still be 20 seconds late.
@@ -80,6 +81,7 @@ class Writers:
             thread.join()
 
 
+@long_test
 def test_three_servers_and_two_nodes_renew_under_load_and_outlast_their_founder(network):
     machines = first, second, third, early, late = machines_of(network, ["first", "second", "third", "early", "late"])
     names = sorted(machine.name for machine in machines)

@@ -159,6 +159,7 @@ def test_a_dead_server_costs_no_error(regions):
         east.leader()
 
 
+@long_test
 def test_a_new_server_becomes_known_and_a_removed_region_is_forgotten():
     with Region("north") as north, Region("south") as south, Region("third") as third:
         north.begin(1)

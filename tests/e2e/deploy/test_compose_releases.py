@@ -137,6 +137,7 @@ def test_a_service_that_the_migration_crashes_fails_the_command(project):
     assert "worker keeps crashing" in project.deploy(code=1)
 
 
+@long_test
 def test_dependents_restart_if_they_ask_for_it(project):
     others = {name: {"image": "local/app:1", "depends_on": {"db": {"condition": "service_started", "restart": name == "pool"}}} for name in ("pool", "worker")}
     project.write(db=DB, **others)
@@ -223,6 +224,7 @@ def test_a_release_keeps_what_the_cluster_has_changed_and_names_what_it_takes_aw
     assert "Nothing has changed" in project.deploy()
 
 
+@long_test
 def test_pruning_the_classic_store_leaves_the_users_tag_and_the_rollback(project):
     def stored():
         return set(project.host.docker("images", "--all", "--quiet").split())
@@ -244,6 +246,7 @@ def test_pruning_the_classic_store_leaves_the_users_tag_and_the_rollback(project
     assert project.inside("worker", "cat /www/index.html") == "release 2"
 
 
+@long_test
 def test_a_rollback_and_a_start_need_no_image_for_a_migration(project):
     for mode in ("good", "bad"):
         project.host.make_image(f"local/migrate:{mode}", mode)
@@ -377,6 +380,7 @@ def test_a_one_off_command_drops_only_the_runtimes_gpu_that_its_job_holds(projec
     assert (bool(devices), "without a GPU" in said) == (is_explicit, not is_explicit)
 
 
+@long_test
 def test_a_warning_that_undoes_a_success_comes_last(project):
     def last_line(*words):
         """Returns the last line of both streams together."""

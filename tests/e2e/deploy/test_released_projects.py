@@ -12,6 +12,7 @@ import pytest
 from compose_site import docker_site
 from deploy_support import write
 from harness import BINARY, DEADLINE, Cluster, until
+from private_network import long_test
 
 IMAGE = "registry.invalid/app:1"
 
@@ -76,6 +77,7 @@ def test_a_start_runs_the_released_image_or_fails_and_a_purge_frees_it(world, tm
     assert "nomad-lite.invalid" not in tags() and IMAGE in tags()
 
 
+@long_test
 def test_the_first_deployment_chooses_between_a_dockerfile_and_its_compose_file(world, tmp_path):
     def groups(job):
         return sorted(group["Name"] for group in server.api(f"/v1/job/{job}")["TaskGroups"])

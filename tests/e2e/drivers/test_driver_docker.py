@@ -15,6 +15,7 @@ from driver_support import (ONE_CARD, Cards, Image, ImageRegistry, contract, end
                             restart, run, running, start_agent, stop, wait_cards, wait_driver, wait_output)
 from engines import IMAGE, RealEngine, usable
 from harness import Cluster, until
+from private_network import long_test
 
 BRIDGE = f"nleng{os.getpid() % 100000}"
 
@@ -292,6 +293,7 @@ def test_images_are_pulled_with_a_login_and_go_after_their_last_task(place):
     assert IMAGE in str(engine.call("GET", "/images/json"))
 
 
+@long_test
 def test_an_unused_image_goes_although_its_tag_has_moved(place, request):
     engine, agent, driver, config = place
     if not shutil.which("docker-registry"):

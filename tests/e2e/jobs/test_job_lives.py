@@ -12,6 +12,7 @@ import urllib.request
 
 import pytest
 from harness import ROOT, ApiError, Cluster, until
+from private_network import long_test
 
 EXAMPLES = os.path.join(ROOT, "examples")
 SECOND = 1_000_000_000
@@ -506,6 +507,7 @@ def test_a_drain_moves_one_at_a_time():
         api.wait_allocs("everywhere", lambda a: len(running(a)) == 1)
 
 
+@long_test
 def test_a_lost_node_and_its_return():
     with Cluster() as cluster:
         cluster.start_servers(1)

@@ -1,6 +1,7 @@
 """`doctor` and the node's status report a machine's problems, and the commands that they print fix them."""
 from machine_scripts import on_machine, web_job
 from manual_pages import writing
+from private_network import long_test
 
 SERVER_WITH_WRONG_CLOCK = """import http.server, ssl
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -36,6 +37,7 @@ def test_blocked_ports_a_stopped_agent_and_a_wrong_clock_are_reported():
         """)
 
 
+@long_test
 def test_a_blocked_cluster_port_is_a_condition_once_another_machine_needs_it():
     on_machine("""iptables -A INPUT -i lo -j ACCEPT
         iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT

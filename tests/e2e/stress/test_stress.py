@@ -10,6 +10,7 @@ import tempfile
 
 import pytest
 from harness import BINARY, SLOWDOWN
+from private_network import long_test
 
 SECONDS = os.environ.get("NL_STRESS_SECONDS", "15")
 SEED = os.environ.get("NL_STRESS_SEED", "15076")
@@ -42,6 +43,7 @@ def test_a_random_user():
     run("random_user.py")
 
 
+@long_test
 def test_a_soak():
     if reason := missing("busybox"):
         pytest.skip(reason)

@@ -11,6 +11,7 @@ import termios
 
 import pytest
 from harness import until
+from private_network import long_test
 from team import needs_machines, team_machines
 
 pytestmark = needs_machines
@@ -114,6 +115,7 @@ def test_a_shell_ends_with_its_client_or_its_job(lab, event):
     lab.here("two", f"{ALL_CORES} true")
 
 
+@long_test
 def test_a_client_that_vanishes_in_the_queue_holds_nothing_for_long(lab):
     blocker = lab.detach("two", f"{ALL_CORES} 'sleep 1000'")
     lab.wait_running("two", blocker)

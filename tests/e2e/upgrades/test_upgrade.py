@@ -2,13 +2,12 @@
 
 NL_OLD_BINARY names it, or several with ":" between them; `tools/build_release 369ca91` prints the path of such a program.
 """
-import os
 import threading
 
 import pytest
-from harness import BINARY, ApiError, Cluster, until
+from harness import BINARY, ApiError, Cluster, earlier_releases, until
 
-OLD = [path for path in os.environ.get("NL_OLD_BINARY", "").split(":") if path]
+OLD = earlier_releases()
 pytestmark = [pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY names no older program"), pytest.mark.parametrize("old", OLD)]
 
 

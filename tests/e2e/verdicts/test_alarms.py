@@ -4,6 +4,7 @@ import subprocess
 
 from harness import BINARY, DEADLINE, Cluster, free_port, until
 from marks import needs_exec
+from private_network import long_test
 
 RECEIVER = 'notify "%s" {\n type = "command"\n command = ["/bin/sh", "-c", "%s"]\n}\n'
 PROJECT = """job "shop" {
@@ -51,6 +52,7 @@ def problems(agent):
     return {one["ID"]: one["Verdict"]["Cause"] for one in agent.api().get("/v1/overview")["Problems"] or []}
 
 
+@long_test
 def test_only_a_failure_that_nobody_saw_is_notified_and_a_broken_receiver_is_a_problem(tmp_path):
     messages, repaired, gate = tmp_path / "messages", tmp_path / "repaired", tmp_path / "gate"
     messages.touch()

@@ -31,6 +31,7 @@ def listed_everywhere(agent, cause):
     return subject
 
 
+@long_test
 def test_a_dead_server_and_lost_quorum_are_notified():
     with Webhook().listen() as hook, Cluster() as cluster:
         servers = cluster.start_servers(3, agent=webhook(hook.port))

@@ -258,6 +258,7 @@ def test_a_lost_volume_is_restored_under_its_id_and_its_old_copy_is_kept(tmp_pat
 
 
 @needs_exec
+@long_test
 def test_a_restored_volume_replaces_a_deleted_one_with_its_schedule(cluster, tmp_path):
     server, source, target = start_job(cluster)
     server.api().put("/v1/operator/store", {"Kind": "volume", "Volume": "shared"})

@@ -4,7 +4,7 @@ import signal
 import subprocess
 
 import pytest
-from harness import BINARY, Cluster, until
+from harness import BINARY, Cluster, earlier_releases, until
 
 S = 1_000_000_000
 STICKY = {"EphemeralDisk": {"Sticky": True, "SizeMB": 300}}
@@ -222,7 +222,7 @@ def test_a_second_agent_does_not_attach_to_the_tasks_of_a_node(cluster):
     assert second.returncode == 1 and "another agent is using" in second.stdout + second.stderr
 
 
-@pytest.mark.parametrize("old", [path for path in os.environ.get("NL_OLD_BINARY", "").split(":") if path])
+@pytest.mark.parametrize("old", earlier_releases())
 def test_the_sticky_disk_of_a_released_version_is_adopted(old):
     with Cluster(old) as cluster:
         start(cluster, 1)

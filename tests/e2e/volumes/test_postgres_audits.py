@@ -7,6 +7,7 @@ import pytest
 from backup_support import TIMEOUT, shell
 from harness import Cluster, until
 from postgres_support import IS_USABLE, Database, has_backups, started
+from private_network import long_test
 
 pytestmark = pytest.mark.skipif(not IS_USABLE, reason="needs root, restic and PostgreSQL")
 
@@ -21,6 +22,7 @@ cat {folder}/end-$number
 """
 
 
+@long_test
 def test_a_problem_that_a_backup_repairs_during_the_check_is_not_reported(tmp_path, monkeypatch):
     for number in (1, 2):
         os.mkfifo(tmp_path / f"end-{number}")

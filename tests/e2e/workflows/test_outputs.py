@@ -8,6 +8,7 @@ import urllib.request
 
 import pytest
 from harness import DEADLINE, ApiError, Cluster, until
+from private_network import long_test
 from s3_server import KEY, SECRET, S3Server
 
 ONCE = "restart {\n attempts = 0\n }\n reschedule {\n attempts = 0\n unlimited = false\n }"
@@ -257,6 +258,7 @@ def test_a_store_that_is_away_for_a_while(agent, tmp_path):
         assert agent.api().get("/v1/job/patient/output/make/x") == "x\n"
 
 
+@long_test
 def test_a_store_that_is_away_for_too_long(tmp_path):
     """Case 28, with a limit of some seconds in place of an hour."""
     with Cluster() as cluster, S3Server(str(tmp_path)) as server:
