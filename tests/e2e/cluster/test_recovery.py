@@ -243,7 +243,7 @@ def test_a_restore_finds_what_happened_after_the_cluster_backup(tmp_path):
             rows_of(old, name).write_text("older")
         old.cli("volume", "backup", "-schedule", "0 3 1 1 *", "moved")
         old.cli("cluster", "backup")
-        backups = old.get("/v1/cluster/backup")["Backups"]
+        backups = set(tmp_path.glob("store/_cluster/*/backups/*"))
         identities = {name: volume(old, name)["ID"] for name in ("replaced", "moved", "late")}
 
         lost.kill()
@@ -255,6 +255,9 @@ def test_a_restore_finds_what_happened_after_the_cluster_backup(tmp_path):
         for name in ("replaced", "late"):
             old.cli("volume", "backup", name)
         old.kill()
+        # On a slow machine, the leader has had the time to back up the changed volumes' records by itself.
+        for later in set(tmp_path.glob("store/_cluster/*/backups/*")) - backups:
+            subprocess.run(["rm", "-r", later], check=True)
 
         new = Machine(cluster, "new", ports)
         restore = ("install", "-restore", str(tmp_path / "store"), "-key", str(tmp_path / "key"))
