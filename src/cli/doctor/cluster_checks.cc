@@ -123,6 +123,10 @@ private:
                 "The agent cannot reach a leader. A majority of the servers must be running and "
                 "connected."
             );
+            // A node that the servers refuse may have none to ask, although they have a leader.
+            if (!config_.server) {
+                check_node_session();
+            }
         } else {
             // A restart does not help while such a cause remains.
             const bool has_cause = std::ranges::any_of(report_.problems, [](const auto& problem) {

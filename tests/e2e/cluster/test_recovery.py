@@ -96,6 +96,7 @@ def test_doctor_says_why_the_servers_refuse_a_node():
         for name in ("client-id", "secret-id"):
             (node.files.parent / "client" / name).unlink()
         node.start()
+        until("the refusal", lambda: "needs an invitation of its own" in node.log())
         done = node.cli("doctor", check=False)
         assert done.returncode == 1 and "needs an invitation of its own" in " ".join(done.stdout.split()), done.stdout
 
