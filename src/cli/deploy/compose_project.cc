@@ -8,6 +8,7 @@
 #include "cli/deploy/edited_job_file.h"
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/preview.h"
+#include "cli/deploy/preview_flags.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/project_mounts.h"
 #include "cli/deploy/provenance.h"
@@ -332,37 +333,6 @@ void record_conversion(
     }
 }
 
-/// A preview has no job file that would keep its flags, and without them it would read production's
-/// env files. Its job keeps them instead.
-Result<void> recall_preview_flags(
-    const Context& context,
-    Api& api,
-    const std::string& directory,
-    detect::DeployOptions& options,
-    ComposeProject& project
-) {
-    const std::string id = preview_id(project.job, preview_name(context, directory));
-    NL_TRY(const Value preview, unless_printing(context, api.find({"job", id})));
-    detect::DeployOptions kept = detect::decode_options(Doc(preview)["Meta"][kPreviewFlags].text());
-    bool has_flags = false;
-    for (const auto& [flag, field] :
-         {std::pair("f", &detect::DeployOptions::compose_files),
-          std::pair("profile", &detect::DeployOptions::profiles),
-          std::pair("env-file", &detect::DeployOptions::env_files)}) {
-        if (context.flags().given(flag)) {
-            kept.*field = options.*field;
-        } else if (!(kept.*field).empty()) {
-            options.*field = kept.*field;
-            print_progress(
-                context, fmt::format("The preview keeps its -{} {}.", flag, join(kept.*field, ", "))
-            );
-        }
-        has_flags = has_flags || !(kept.*field).empty();
-    }
-    project.preview_flags = has_flags ? detect::encode_options(kept) : "";
-    return {};
-}
-
 }  // namespace
 
 std::string preview_name(const Context& context, const std::string& directory) {
@@ -434,9 +404,10 @@ Result<void> convert_compose_project(
             name.empty() && run_conversion(context, directory, "", options, project);
         project.job = is_named ? project.result.name : options.name;
     }
-    if (context.flags().given("preview")) {
-        NL_TRY_VOID(recall_preview_flags(context, api, directory, options, project));
-    }
+    // Only now is the job's name known, which may come from the Compose file.
+    NL_TRY(
+        project.preview_flags, recall_preview_flags(context, api, directory, project.job, options)
+    );
     NL_TRY_OR(
         project.registered,
         unless_printing(context, api.find({"job", project.job})),

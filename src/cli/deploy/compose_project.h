@@ -29,9 +29,6 @@ struct ProjectInputs {
 /// A token that may not read variables gets none.
 Result<ProjectInputs> read_stored_inputs(Api& api, const std::string& job);
 
-/// The `meta` key of a preview that has ComposeProject::preview_flags.
-inline constexpr const char* kPreviewFlags = "preview_flags";
-
 struct ComposeProject {
     compose::Import result{};
     /// The job that the project is deployed as, and its registered version or null.
@@ -49,7 +46,7 @@ struct ComposeProject {
     std::string missing_input{};
     /// True if a deployed project has started to name Docker's resolver, which its groups lack.
     bool lacks_docker_resolver{};
-    /// The -f, -profile and -env-file that this preview was given, now or earlier; empty if none.
+    /// See recall_preview_flags().
     std::string preview_flags{};
     /// True if every node with Docker allows its volumes and host paths.
     bool are_volumes_allowed{};

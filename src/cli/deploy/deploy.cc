@@ -9,6 +9,7 @@
 #include "cli/deploy/job_images.h"
 #include "cli/deploy/postgres_upgrade.h"
 #include "cli/deploy/preview.h"
+#include "cli/deploy/preview_flags.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/project_job_file.h"
 #include "cli/deploy/project_mounts.h"
@@ -380,8 +381,8 @@ private:
         if (!is_preview()) {
             return job;
         }
-        const std::string flags = project() != nullptr ? project()->preview_flags
-                                                       : Doc(before_)["Meta"][kPreviewFlags].text();
+        const std::string flags =
+            source_.preview_flags().value_or(Doc(before_)["Meta"][kPreviewFlags].text());
         if (!flags.empty()) {
             member_object(job, "Meta")[kPreviewFlags] = flags;
         }

@@ -6,6 +6,7 @@
 #include "cli/deploy/databases.h"
 #include "cli/deploy/edited_job_file.h"
 #include "cli/deploy/job_images.h"
+#include "cli/deploy/preview_flags.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/provenance.h"
 #include "cli/requests/wait.h"
@@ -364,6 +365,7 @@ Result<GeneratedProject> generate_project(
     const bool has_known_kind = !std::exchange(options.known_kind, "").empty();
     options.has_image = options.has_image || is_image_given(context);
     NL_TRY(options, read_deploy_options(context, directory, options));
+    NL_TRY(out.preview_flags, recall_preview_flags(context, api, directory, options.name, options));
     add_dockerfile_options(context, source_tree_of(directory), options);
     // A mistake in the directory is reported even without a cluster.
     NL_TRY_VOID(detect::detect_application(source_tree_of(directory), options));
@@ -410,6 +412,10 @@ Result<std::optional<GeneratedProject>> regenerate_project(
         .path = path, .file = file, .comment = project_comment_in(file.text), .is_new = false
     };
     NL_TRY(out.options, read_deploy_options(context, directory, earlier));
+    NL_TRY(
+        out.preview_flags,
+        recall_preview_flags(context, api, directory, out.options.name, out.options)
+    );
     const release::RegenerationFacts facts{
         .file = file.name,
         .recorded = earlier,
@@ -459,6 +465,7 @@ Result<std::optional<GeneratedProject>> generate_without_edits(
     GeneratedProject out{.file = file, .comment = project_comment_in(file.text), .is_new = false};
     NL_TRY(out.options, read_deploy_options(context, directory, record->options));
     out.options.name = record->options.name;
+    NL_TRY(out.preview_flags, recall_preview_flags(context, api, directory, job, out.options));
     out.imported =
         record->options.compose ? std::optional(ComposeProject{.job = job}) : std::nullopt;
     NL_TRY_VOID(detect_project(context, api, directory, out));

@@ -31,6 +31,8 @@ struct GeneratedProject {
     std::string final_warning{};
     /// What a new job file takes over from the registered job. It counts as an edit.
     release::Protection protection{};
+    /// See recall_preview_flags(). Those of `imported` take precedence.
+    std::string preview_flags{};
 };
 
 /// Generates the files without writing them.

@@ -119,7 +119,8 @@ Result<std::optional<JobFileMerge>> merge_with_project(
         file.text,
         std::move(result),
         std::move(generated->imported),
-        generated->application.dockerfile
+        generated->application.dockerfile,
+        generated->preview_flags
     };
 }
 

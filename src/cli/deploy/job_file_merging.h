@@ -18,6 +18,8 @@ struct JobFileMerge {
     std::optional<ComposeProject> project{};
     /// The Dockerfile that is generated with it; empty if there is none.
     std::string dockerfile{};
+    /// See recall_preview_flags().
+    std::string preview_flags{};
 };
 
 /// Writes nothing. Returns nullopt if it is not known what `file` was generated as. `job` is the

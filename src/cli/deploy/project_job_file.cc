@@ -4,6 +4,7 @@
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/file_flags.h"
 #include "cli/deploy/job_images.h"
+#include "cli/deploy/preview_flags.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/provenance.h"
 #include "cli/deploy/secrets.h"
@@ -178,10 +179,23 @@ Result<void> ProjectJobFile::load_edited_project(Doc draft) {
             existing_.name
         );
     }
-    const bool is_behind = !procfile_warnings(existing_, draft, tree_).empty() ||
+    NL_TRY(
+        const std::string kept, stored_preview_flags(context_, api_, directory_, draft["ID"].text())
+    );
+    const bool is_behind = !kept.empty() || !procfile_warnings(existing_, draft, tree_).empty() ||
                            (!is_image_given(context_) && !unmounted_volumes(draft).empty());
     return is_behind && !may_be_compose_job_file(existing_.text) ? merge_project(draft, {})
                                                                  : Result<void>();
+}
+
+std::optional<std::string> ProjectJobFile::preview_flags() const {
+    if (project() != nullptr) {
+        return project()->preview_flags;
+    }
+    if (generated_) {
+        return generated_->preview_flags;
+    }
+    return merge_ ? std::optional(merge_->preview_flags) : std::nullopt;
 }
 
 Result<void> ProjectJobFile::write() const {

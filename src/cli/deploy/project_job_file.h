@@ -59,6 +59,8 @@ public:
     const GeneratedProject* generated() const { return generated_ ? &*generated_ : nullptr; }
     /// Returns the Compose project as it is now; null if there is none, or it was not converted.
     const ComposeProject* project() const;
+    /// Returns the flags that a preview keeps; nullopt if the job file was used as it is.
+    std::optional<std::string> preview_flags() const;
     bool is_new_file() const { return generated_ && generated_->is_new; }
     bool has_changed_files() const { return generated_ && generated_->is_changed; }
     /// Returns true for a file that `deploy` has generated, even if the user has edited it since.

@@ -187,6 +187,7 @@ def test_a_rollback_returns_to_the_values_of_its_version(project):
     project.run("var", "set", "-detach", f"nomad/jobs/{project.job}", "KEY=rotated")
     said = project.run("rollback")
     assert "The values of TAG, VALUE return" in said and "second-secret" not in said
+    assert f"var set nomad/jobs/{project.job} NAME=VALUE" in said
     until("the first values", lambda: project.serving(project.job) == {"app 1 one"})
     assert (stored()["VALUE"], stored()["KEY"]) == ("one", "rotated")
     keyboard, terminal = pty.openpty()
@@ -247,6 +248,24 @@ def test_a_preview_keeps_its_env_file(project, is_edited):
         return project.api(f"/v1/var/nomad/jobs/{project.job}-try")["Items"]["VALUE"]
     assert [value_of_preview("-env-file", "test.env"), value_of_preview(), value_of_preview()] == ["test"] * 3
     assert value_of_preview("-env-file", ".env") == "live"
+
+
+@pytest.mark.parametrize("job_file", ["none", "generated", "edited"])
+def test_a_preview_keeps_the_flags_that_a_job_file_would(project, job_file):
+    project.write({"Dockerfile": "FROM local/app:1\nEXPOSE 8080\n"})
+    if job_file == "generated":
+        project.file().write_text(project.host.deploy(project.directory, "-output").stdout)
+    if job_file == "edited":
+        project.generate_quick_file()
+
+    def settings_after(*flags):
+        project.run("deploy", "-detach", "-preview=try", *flags)
+        (group,) = project.api(f"/v1/job/{project.job}-try")["TaskGroups"]
+        return sorted(one["Destination"] for one in group["Tasks"][0]["VolumeMounts"] or []), "/index.html" in json.dumps(group["Services"])
+    assert settings_after("-volume", "/data", "-health", "/index.html") == (["/data"], True)
+    assert settings_after() == (["/data"], True)
+    assert settings_after("-volume", "/more") == (["/data", "/more"], True)
+    assert "/data" not in project.host.deploy(project.directory, "-output").stdout, "production gets none of them"
 
 
 @long_test

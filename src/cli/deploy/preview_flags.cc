@@ -1,0 +1,83 @@
+#include "cli/deploy/preview_flags.h"
+
+#include "cli/deploy/compose_project.h"
+#include "cli/deploy/deploy_output.h"
+#include "cli/deploy/preview.h"
+#include "detect/generated_file.h"
+
+#include <vector>
+
+namespace nl::cli {
+
+Result<std::string> stored_preview_flags(
+    const Context& context, Api& api, const std::string& directory, const std::string& job
+) {
+    if (!context.flags().given("preview")) {
+        return "";
+    }
+    const std::string id = preview_id(job, preview_name(context, directory));
+    NL_TRY(const Value preview, unless_printing(context, api.find({"job", id})));
+    return Doc(preview)["Meta"][kPreviewFlags].text();
+}
+
+Result<std::string> recall_preview_flags(
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const std::string& job,
+    detect::DeployOptions& options
+) {
+    using Options = detect::DeployOptions;
+    if (!context.flags().given("preview")) {
+        return "";
+    }
+    NL_TRY(const std::string stored, stored_preview_flags(context, api, directory, job));
+    Options kept = detect::decode_options(stored);
+    const Options none;
+    std::vector<std::string> recalled;
+    const auto keep = [&](const char* flag, auto field) {
+        if (context.flags().given(flag)) {
+            kept.*field = options.*field;
+        } else if (kept.*field != none.*field && kept.*field != options.*field) {
+            options.*field = kept.*field;
+            recalled.push_back(std::string("-") + flag);
+        }
+    };
+    // These flags add to the earlier values, and to those of the job file.
+    const auto accumulate = [&](const char* flag, std::vector<std::string> Options::* field) {
+        const std::size_t before = (options.*field).size();
+        detect::append_missing(options.*field, kept.*field);
+        if (context.flags().given(flag)) {
+            kept.*field = options.*field;
+        } else if ((options.*field).size() != before) {
+            recalled.push_back(std::string("-") + flag);
+        }
+    };
+    keep("f", &Options::compose_files);
+    keep("profile", &Options::profiles);
+    keep("env-file", &Options::env_files);
+    keep("compose", &Options::compose);
+    keep("spread", &Options::spread);
+    keep("host", &Options::hosts);
+    keep("port", &Options::port);
+    keep("health", &Options::health);
+    keep("schedule", &Options::schedule);
+    keep("command", &Options::command);
+    keep("release", &Options::release);
+    keep("dockerfile", &Options::dockerfile);
+    keep("static", &Options::static_root);
+    accumulate("volume", &Options::volumes);
+    accumulate("with", &Options::databases);
+    const bool has_compose_flag =
+        !kept.compose_files.empty() || !kept.profiles.empty() || !kept.env_files.empty();
+    if (has_compose_flag && !context.flags().given("compose")) {
+        options.compose = true;
+    }
+    if (!recalled.empty()) {
+        print_progress(context, fmt::format("The preview keeps its {}.", join(recalled, ", ")));
+    }
+    const std::string encoded = detect::encode_options(kept);
+    return encoded == detect::encode_options(none) ? "" : encoded;
+}
+
+}  // namespace nl::cli
