@@ -240,6 +240,8 @@ public:
             if (std::holds_alternative<Opened>(input)) {
                 end.instead = denied();
             }
+            // After a regular end, the reader would take the stream for complete.
+            end.cut = !end.instead;
             end.end = true;
             return end;
         }

@@ -426,7 +426,9 @@ TEST(Access, AnExpiredOrDeletedTokenEndsItsStream) {
         } else {
             t.rig.apply_body(state::commands::AclTokenDelete{{token.accessor_id}});
         }
-        EXPECT_TRUE(stream->machine->on(Tick{}, t.rig.context()).end);
+        const StreamStep last = stream->machine->on(Tick{}, t.rig.context());
+        EXPECT_TRUE(last.end);
+        EXPECT_TRUE(last.cut) << "`logs -f` would exit with 0";
         EXPECT_EQ(t.ask_as(token.secret_id, "GET", "/v1/jobs").status, 403);
     }
 }
