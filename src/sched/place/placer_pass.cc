@@ -14,6 +14,7 @@
 #include <cmath>
 #include "model/node_problems.h"
 #include "model/volume_backup.h"
+#include "sched/turn.h"
 
 namespace nl::sched {
 
@@ -152,6 +153,7 @@ void Placer::find_feasible(Pass& pass) {
     const std::uint32_t classes = candidates_.class_count();
     pass.class_why.resize(classes);
     const bool is_backup = !pass.group.tasks.empty() && pass.group.tasks.front().driver == model::kBackupDriver;
+    const bool ignores_faults = in_.turn != nullptr && in_.turn->is_eventual;
     std::vector<std::uint8_t> class_ok(classes);
     for (std::uint32_t c = 0; c < classes; ++c) {
         const model::Node& example = candidates_.node(candidates_.example_of(c));
@@ -162,7 +164,7 @@ void Placer::find_feasible(Pass& pass) {
             static const std::string kReason = model::kDiskFullPhrase;
             pass.class_why[c] = &kReason;
         }
-        if (pass.class_why[c] == nullptr && !is_backup && job_.type == "batch" &&
+        if (pass.class_why[c] == nullptr && !is_backup && job_.type == "batch" && !ignores_faults &&
             model::refuses_batch_work(example.attributes)) {
             static const std::string kReason = model::kHealthCheckPhrase;
             pass.class_why[c] = &kReason;

@@ -4,6 +4,7 @@ import json
 import os
 import random
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import BINARY, until
@@ -117,6 +118,21 @@ def test_a_partition_and_a_feature_select_the_node_that_declares_them(pair):
         assert first.sh("one", f"srun --mem=100M {options} hostname").stdout == "gpu2\n"
     assert "no node satisfies" in first.sh("one", "sbatch -p a100 -x gpu2 --wrap true", code=1).stderr
     first.cli("node", "meta", "apply", "-node-id", node, "-unset", "slurm.partitions,slurm.features")
+
+
+def test_srun_waits_for_a_node_whose_health_check_fails(pair):
+    first = pair[0]
+
+    def standings():
+        return [one["Standing"] for one in first.get("/v1/queue/jobs?namespace=user.one")]
+    with ThreadPoolExecutor() as pool:
+        with broken(pair, "unhealthy"):
+            wait_for_report(pair, "unhealthy")
+            command = pool.submit(first.sh, "one", "srun --mem=100M -w gpu2 hostname")
+            until("the job to wait", standings)
+            assert standings() != ["unfit"], "srun gives up a job that no node can ever run"
+        assert command.result().stdout == "gpu2\n"
+    until("the end of the condition", lambda: conditions(first) == "[]")
 
 
 def test_a_lost_mount_is_reported_until_its_loss_is_accepted(pair):
