@@ -63,7 +63,9 @@ Result<std::vector<BridgeRules>> desired_rules(const BridgeConfig& config) {
         for (BridgeRules& rules : out) {
             rules.in_use = true;
             for (const PortForward& forward : attachment.forwards) {
-                if (forward.address.contains(':') == rules.subnet.is_ipv6()) {
+                // A program that has bound the port since would get no connections.
+                if (forward.address.contains(':') == rules.subnet.is_ipv6() &&
+                    (!forward.is_borrowed || is_loopback_port_free(forward.host_port))) {
                     rules.forwards.push_back(forward);
                 }
             }

@@ -82,6 +82,12 @@ def test_a_fixed_port_answers_on_localhost_unless_that_is_taken(world, tmp_path,
     until("localhost to answer", lambda: fetch(host, port) == "app 1")
     assert fetch(host, port + 1) == "a proxy"
     assert "enabled = true" not in said, "the node allows volumes already"
+    # Docker holds the port itself, so there a later program fails to bind it.
+    with subprocess.Popen([*host.machine.before, "busybox", "httpd", "-f", "-p", f"127.0.0.1:{port}", "-h", tmp_path]) as later:
+        try:
+            until("a later program to answer or fail", lambda: later.poll() or fetch(host, port) == "a proxy")
+        finally:
+            later.kill()
     server.cli("job", "stop", project.name)
 
 
