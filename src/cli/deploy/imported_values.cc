@@ -251,12 +251,16 @@ Result<std::string> announce_value_changes(
     }
     if (has_values && restores) {
         context.ui().warn(fmt::format(
-            "The values of {} return to those of version {}. A rollback with -keep-values keeps "
-            "the current ones.",
-            fmt::join(names, ", "),
-            version
+            "The values of {} return to those of version {}.", fmt::join(names, ", "), version
         ));
-        return "";
+        // By the time that this is read, -keep-values would keep the restored values.
+        return fmt::format(
+            "If you have rotated one of {} since version {}, set it again: nomad-lite var set "
+            "nomad/jobs/{} NAME=VALUE. A rollback with -keep-values avoids that.",
+            fmt::join(names, ", "),
+            version,
+            job
+        );
     }
     return fmt::format(
         "The values of {} that were deployed after version {} stay. To change one: nomad-lite var "

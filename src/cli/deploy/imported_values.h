@@ -51,8 +51,8 @@ bool has_value_set(Doc version);
 void settle_values(Api& api, const std::string& job);
 
 /// Call it before a revert to `version`. It names the values that a revert which `restores` them
-/// will change, and returns a warning that names those which stay; empty if none do. `history` is
-/// the list of the job's versions, or null.
+/// will change, and returns the advice to print last; empty if no value differs. `history` is the
+/// list of the job's versions, or null.
 Result<std::string> announce_value_changes(
     const Context& context, Api& api, Doc history, std::int64_t version, bool restores
 );
