@@ -12,7 +12,7 @@ from email.utils import formatdate
 
 @dataclass
 class Fault:
-    #: "busy" responds with status 503, and "deny" with 403. "lose" lets the store act, and closes the connection.
+    #: "busy" responds with status 503, "deny" with 403, and "lack" with 501. "lose" lets the store act, and closes the connection.
     kind: str
     #: It applies to the requests whose "METHOD PATH" has a match.
     pattern: str = ""
@@ -27,8 +27,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def relay(self):
         body = self.rfile.read(int(self.headers.get("Content-Length") or 0))
         kind = self.server.fault_of(f"{self.command} {self.path}")
-        if kind in ("busy", "deny"):
-            status, code = (503, "SlowDown") if kind == "busy" else (403, "AccessDenied")
+        if refusal := {"busy": (503, "SlowDown"), "deny": (403, "AccessDenied"), "lack": (501, "NotImplemented")}.get(kind):
+            status, code = refusal
             self.respond(status, {}, f"<Error><Code>{code}</Code><Message>Injected</Message></Error>".encode())
             return
         with contextlib.closing(http.client.HTTPConnection(self.server.store)) as store:

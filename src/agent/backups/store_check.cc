@@ -83,14 +83,25 @@ Result<void> check_content(io::S3Objects& bucket, const std::string& name, Bytes
     return {};
 }
 
-Result<void> use_test_object(io::S3Objects& bucket, const std::string& name, bool is_normalized) {
+Result<void> use_test_object(
+    io::S3Objects& bucket, const std::string& name, bool is_normalized, api::StoreTest& test
+) {
+    constexpr int kNotImplemented = 501;
     constexpr const char* kOverwrite = "overwrite an object, as the archiving of PostgreSQL does";
     constexpr const char* kMultipart = "make a multipart upload, as large images need";
     NL_TRY_VOID(in_step("list an object", check_listed(bucket, name, is_normalized)));
     NL_TRY_VOID(in_step("read an object", check_content(bucket, name, "first")));
     NL_TRY_VOID(in_step(kOverwrite, bucket.put(name, "second")));
     NL_TRY_VOID(in_step(kOverwrite, check_content(bucket, name, "second")));
-    NL_TRY_VOID(in_step(kMultipart, bucket.put_in_parts(name, "third")));
+    const Result<void> uploaded = bucket.put_in_parts(name, "third");
+    // No setting would help, and such a store still serves whoever has only small objects.
+    if (!uploaded && uploaded.error().http_status == kNotImplemented) {
+        test.note =
+            "The store does not implement multipart uploads, so it cannot take large images, "
+            "snapshots or outputs.";
+        return {};
+    }
+    NL_TRY_VOID(in_step(kMultipart, uploaded));
     return in_step(kMultipart, check_content(bucket, name, "third"));
 }
 
@@ -101,14 +112,15 @@ Result<void> run_store_test(
     const std::string name = root + kTestLocksDirectory + io::random_uuid().str();
     NL_TRY_VOID(in_step("write an object", bucket.put(name, "first")));
     const Result<void> used =
-        use_test_object(bucket, name, prefix == api::normalized_store_prefix(prefix));
+        use_test_object(bucket, name, prefix == api::normalized_store_prefix(prefix), test);
     const Result<void> unlocked =
         in_step("delete an object, not even a lock in _backups/*/locks/", bucket.remove(name));
     NL_TRY_VOID(used);
     NL_TRY_VOID(unlocked);
     const Result<void> expired = bucket.remove(root + kTestDataObject);
     if (!expired && expired.error().code == ErrorCode::PermissionDenied) {
-        test.note =
+        test.note += test.note.empty() ? "" : " ";
+        test.note +=
             "The key may not delete data, so old backups will not expire. To remove them with "
             "another key, see docs/reference/store.md.";
         return {};

@@ -45,6 +45,8 @@ def test_settings_are_tested_before_they_are_saved(site):
     for pattern, named in (("", "write an object"), ("^POST", "multipart upload"), ("^DELETE", "not even a lock")):
         with site.injecting("deny", pattern):
             assert named in machine.refused(*APPLY, "-", given=other) and prefix() == site.prefix
+    with site.injecting("lack", "^POST"):
+        assert "does not implement multipart" in machine.cli(*APPLY, "-", given=site.settings()).stdout
     assert 'no node with the host volume "shard"' in machine.refused(*APPLY, "-", given='volume { name = "shard" }')
 
     site.proxy.seconds_ahead = 1200
