@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """A year on one server: follows the manual on an emulated Debian 13, and then runs the routine events of such a machine.
 
-usage: sudo check_year.py [--network systemd-networkd] [--events NAME,...] PACKAGE.deb | STATIC_PROGRAM
+usage: sudo check_year.py [--network systemd-networkd] [--events NAME,...] [--earlier PROGRAM] PACKAGE.deb | STATIC_PROGRAM
 
 After each event, the site answers, no confirmed row is lost, nothing runs twice, and `top` agrees with a visitor. It prints each fault, and exits
-with 1 if there was one.
+with 1 if there was one. With --earlier, the year begins on that release's static program, and its first event is the upgrade.
 """
 import argparse
 import re
@@ -43,6 +43,11 @@ volumes: {data: {}}
 END
 nomad-lite deploy ledger
 """
+ARRAY = """set -e
+mkdir items; cd items
+nomad-lite job submit -here -name items -memory 50M -max-parallel 1 -each-line <(seq 4) -- \\
+  'echo {} >> starts; until [ -e go ]; do sleep 3; done; echo {} >> ends'
+"""
 # Each takes a moment to save its work to the neighbor. The manual once promised that for the second.
 WORKERS = f"""job "workers" {{
   dynamic "group" {{
@@ -68,10 +73,10 @@ class Year:
         self.server, self.package, self.heard, self.run = server, package, heard, server.run
         self.rows, self.faults, self.began = [], [], time.monotonic()
 
-    def attempt(self, step):
+    def attempt(self, step, *arguments):
         print(f"== [{time.monotonic() - self.began:.0f} s] {step.__name__}", flush=True)
         try:
-            step()
+            step(*arguments)
         except AssertionError as error:
             print(f"FAULT: {error}", flush=True)
             self.faults.append(step.__name__)
@@ -144,6 +149,28 @@ class Year:
         self.check()
         assert self.workers() == before, f"`{line}` has stopped a process"
 
+    def upgrade_release(self, program):
+        """Upgrades, returns and upgrades again, while an array has running and waiting items."""
+        self.run(ARRAY)
+        self.until("an item", lambda: self.run("cat items/starts", check=False).split()[:1] == ["1"])
+
+        def tasks():
+            return self.workers(), self.run("docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -q | sort); cat items/starts")
+
+        def agent():
+            return self.run("nomad-lite cluster status")
+        before, earlier = tasks(), re.search(r"\d+\.\d+\.\d+", self.run("nomad-lite version"))[0]
+        self.package = program
+        self.run("cat > program; chmod +x program", program.read_bytes())
+        for flags, is_back in (("", False), ("-rollback", True), ("", False)):
+            self.run(f"sudo ./program cluster upgrade {flags}")
+            self.check()
+            assert (f" {earlier}" in agent()) == is_back, f"`cluster upgrade {flags}` has left:\n{agent()}"
+            assert tasks() == before, f"`cluster upgrade {flags}` has restarted a task"
+        self.run("nomad-lite cluster upgrade -finalize && touch items/go && nomad-lite job wait items")
+        for name in ("starts", "ends"):
+            assert sorted(self.run(f"cat items/{name}").split()) == list("1234"), f"not every item is once in {name}"
+
     def reload_systemd(self):
         self.keeps_processes("sudo systemctl daemon-reload && sudo systemctl daemon-reexec")
 
@@ -207,14 +234,19 @@ def main():
     parser.add_argument("package", type=Path)
     parser.add_argument("--network", choices=list(NETWORKS), default="ifupdown")
     parser.add_argument("--events", default=",".join(EVENTS))
+    parser.add_argument("--earlier", type=Path)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="nomad-lite-year.") as directory, RentedServer(Path(directory), options.network) as server:
         heard = Path(directory, "heard")
         with heard.open("a") as log, subprocess.Popen([*server.outside, "python3", "-c", NEIGHBOR_SERVER], stdout=log, stderr=subprocess.DEVNULL) as neighbor:
             try:
-                year = Year(server, options.package, heard)
+                year = Year(server, options.earlier or options.package, heard)
                 server.boot()
-                for name in ("follow_tutorials", "deploy_site", "run_array", *options.events.split(","), "run_array", "check"):
+                year.attempt(year.follow_tutorials)
+                year.attempt(year.deploy_site)
+                if options.earlier:
+                    year.attempt(year.upgrade_release, options.package)
+                for name in ("run_array", *options.events.split(","), "run_array", "check"):
                     year.attempt(getattr(year, name))
             finally:
                 neighbor.kill()
