@@ -3,7 +3,7 @@ if(TEST unit/sim)
   # Starts early, or it would run alone at the end of the suite.
   # It computes for minutes on a slow core, and the other tests may leave it only a quarter of one.
   math(EXPR sim_timeout "${NL_UNIT_TIMEOUT} * 2")
-  set_tests_properties(unit/sim PROPERTIES COST 400 LABELS sim TIMEOUT ${sim_timeout})
+  set_tests_properties(unit/sim PROPERTIES COST 1450 LABELS sim TIMEOUT ${sim_timeout})
 endif()
 add_executable(sim sim_main.cc)
 nl_warnings(sim)
