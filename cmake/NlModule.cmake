@@ -28,7 +28,7 @@ function(nl_unity target)
   # One changed file compiles its whole group again. Without optimization, most of the time goes to templates that every group repeats.
   set(lines_max 5000)
   if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
-    set(lines_max 15000)
+    set(lines_max 18000)
   endif()
   execute_process(
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/unity_groups.py ${lines_max} ${ARGN} --separate ${NL_EDITED_FILES}
