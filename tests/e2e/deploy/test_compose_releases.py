@@ -85,7 +85,7 @@ def test_a_slow_service_that_stopped_first_is_called_down_and_gets_its_time(proj
     project.deploy()
     with without_free_memory(project.site):
         project.write(web=web | {"command": ["sh", "-c", "sleep 65; touch /ready; httpd -f -p 8080 -h /www"]})
-        assert f"job revert {project.job} 0" in project.deploy()
+        assert f"job rollback {project.job} 0" in project.deploy()
 
 
 def test_a_scaled_service_returns_to_one_instance_when_it_gains_a_volume_or_a_fixed_port(project):
