@@ -129,6 +129,9 @@ public:
         NL_TRY_VOID(check_hosts_are_free(api_, planned));
         NL_TRY_VOID(check_service_names_are_free(api_, planned, before_));
         NL_TRY_VOID(source_.write());
+        if (const auto flags = source_.preview_flags(); flags && is_preview()) {
+            store_preview_flags(api_, id_, *flags);
+        }
         source_.print_notes(draft);
         NL_TRY_VOID(check_mounts_outlive_push(context_, directory_, planned));
         const compose::Import* converted = project() != nullptr ? &project()->result : nullptr;

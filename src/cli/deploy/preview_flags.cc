@@ -3,11 +3,27 @@
 #include "cli/deploy/compose_project.h"
 #include "cli/deploy/deploy_output.h"
 #include "cli/deploy/preview.h"
+#include "cli/deploy/secrets.h"
 #include "detect/generated_file.h"
 
 #include <vector>
 
 namespace nl::cli {
+namespace {
+
+constexpr const char* kFlagsVariable = "/deploy~flags";
+
+}  // namespace
+
+void store_preview_flags(Api& api, const std::string& id, const std::string& flags) {
+    static_cast<void>(update_variable(
+        api,
+        "nomad/jobs/" + id + kFlagsVariable,
+        [&](const StringMap& items) {
+            return items.empty() && flags.empty() ? items : StringMap{{"flags", flags}};
+        }
+    ));
+}
 
 Result<std::string> stored_preview_flags(
     const Context& context, Api& api, const std::string& directory, const std::string& job
@@ -17,7 +33,14 @@ Result<std::string> stored_preview_flags(
     }
     const std::string id = preview_id(job, preview_name(context, directory));
     NL_TRY(const Value preview, unless_printing(context, api.find({"job", id})));
-    return Doc(preview)["Meta"][kPreviewFlags].text();
+    if (const std::string flags = Doc(preview)["Meta"][kPreviewFlags].text(); !flags.empty()) {
+        return flags;
+    }
+    NL_TRY(
+        StringMap items,
+        unless_printing(context, or_empty_if_rejected(read_job_secrets(api, id + kFlagsVariable)))
+    );
+    return items["flags"];
 }
 
 Result<std::string> recall_preview_flags(

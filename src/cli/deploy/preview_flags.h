@@ -1,6 +1,6 @@
 #pragma once
-// A preview writes no job file that would keep its flags, so its job keeps them. Without them, its
-// next deployment would lose its volumes, or read production's env files.
+// A preview writes no job file that would keep its flags, so the cluster keeps them. Without them,
+// its next deployment would lose its volumes, or read production's env files.
 
 #include "cli/context.h"
 #include "detect/application.h"
@@ -12,7 +12,11 @@ namespace nl::cli {
 /// The `meta` key of a preview that has its flags.
 inline constexpr const char* kPreviewFlags = "preview_flags";
 
-/// Returns that key of the preview of `job`; empty if there is none, or without -preview.
+/// Copies the flags of the preview `id` to a variable, which exists before the job and outlives it.
+/// For a token that may not write it, only the job has them.
+void store_preview_flags(Api& api, const std::string& id, const std::string& flags);
+
+/// Returns the flags of the preview of `job`; empty if there are none, or without -preview.
 Result<std::string> stored_preview_flags(
     const Context& context, Api& api, const std::string& directory, const std::string& job
 );

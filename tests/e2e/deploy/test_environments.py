@@ -247,6 +247,8 @@ def test_a_preview_keeps_its_env_file(project, is_edited):
         project.run("deploy", "-detach", "-preview=try", *flags)
         return project.api(f"/v1/var/nomad/jobs/{project.job}-try")["Items"]["VALUE"]
     assert [value_of_preview("-env-file", "test.env"), value_of_preview(), value_of_preview()] == ["test"] * 3
+    project.run("job", "stop", "-detach", "-purge", f"{project.job}-try")
+    assert value_of_preview() == "test", "an expired preview is garbage-collected after some hours"
     assert value_of_preview("-env-file", ".env") == "live"
 
 
