@@ -44,6 +44,8 @@ END
 nomad-lite deploy ledger
 """
 ARRAY = """set -e
+sudo nomad-lite install -users admin
+until nomad-lite job submit -here -wait -memory 50M -- true; do sleep 3; done
 mkdir items; cd items
 nomad-lite job submit -here -name items -memory 50M -max-parallel 1 -each-line <(seq 4) -- \\
   'echo {} >> starts; until [ -e go ]; do sleep 3; done; echo {} >> ends'
