@@ -159,15 +159,15 @@ class Year:
         def tasks():
             return self.workers(), self.run("docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -q | sort); cat items/starts")
 
-        def agent():
-            return self.run("nomad-lite cluster status")
-        before, earlier = tasks(), re.search(r"\d+\.\d+\.\d+", self.run("nomad-lite version"))[0]
+        def versions():
+            return set(re.findall(r" (\d+\.\d+\.\d+) ", self.run("nomad-lite cluster status")))
+        before, earlier = tasks(), versions()
         self.package = program
         self.run("cat > program; chmod +x program", program.read_bytes())
         for flags, is_back in (("", False), ("-rollback", True), ("", False)):
             self.run(f"sudo ./program cluster upgrade {flags}")
             self.check()
-            assert (f" {earlier}" in agent()) == is_back, f"`cluster upgrade {flags}` has left:\n{agent()}"
+            assert len(now := versions()) == 1 and (now == earlier) == is_back, f"`cluster upgrade {flags}` has left the versions {now}"
             assert tasks() == before, f"`cluster upgrade {flags}` has restarted a task"
         self.run("nomad-lite cluster upgrade -finalize && touch items/go && nomad-lite job wait items")
         for name in ("starts", "ends"):
