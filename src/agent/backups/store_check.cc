@@ -94,7 +94,7 @@ Result<void> use_test_object(
     NL_TRY_VOID(in_step(kOverwrite, bucket.put(name, "second")));
     NL_TRY_VOID(in_step(kOverwrite, check_content(bucket, name, "second")));
     const Result<void> uploaded = bucket.put_in_parts(name, "third");
-    // No setting would help, and such a store still serves whoever has only small objects.
+    // No setting would help, and such a store still works for small objects.
     if (!uploaded && uploaded.error().http_status == kNotImplemented) {
         test.note =
             "The store does not implement multipart uploads, so it cannot take large images, "
