@@ -23,7 +23,7 @@ Result<Value> versions(Api& api, const std::string& id, const Query& query) {
 
 /// The text that a version was submitted as; with "" the latest that there is one of: scaling a job
 /// or starting it again makes versions without.
-Result<Value> read_submission(
+Result<Value> read_job_source(
     const Context& context, Api& api, const std::string& id, const std::string& version
 ) {
     const auto read = [&](const std::string& number) {
@@ -109,7 +109,7 @@ Result<int> run_job_read_inspect(Context& context) {
     if (context.on("hcl")) {
         NL_TRY_OR(
             const auto source,
-            read_submission(context, *api, found.id, version),
+            read_job_source(context, *api, found.id, version),
             "Error inspecting job"
         );
         context.ui().line(Doc(source)["Source"].text());
