@@ -24,8 +24,9 @@ class Service:
         self.agent, self.api, self.folder, self.name = agent, agent.api(), folder, name
         self.configure("good")
         up = f"{folder}/up.$NOMAD_ALLOC_INDEX"
+        # The trace comes first, because the next instance may stop as soon as the file exists.
         script = (f"trap 'rm -f {up}; echo down >> {folder}/trace; exit 0' INT TERM; case $(cat {folder}/config) in bad) exit 7;; "
-                  f"good) sleep 1 & wait; touch {up}; echo up >> {folder}/trace;; esac; sleep 600 & wait")
+                  f"good) sleep 1 & wait; echo up >> {folder}/trace; touch {up};; esac; sleep 600 & wait")
         check = {"Type": "script", "TaskName": "t", "Command": "/bin/sh", "Args": ["-c", f"test -e {up} || exit 2"], "Interval": S, "Timeout": 20 * S}
         task = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sh", "args": ["-c", script]}, "Resources": {"CPU": 20, "MemoryMB": 32}}
         self.job = {"ID": name, "TaskGroups": [{
