@@ -35,7 +35,8 @@ LogAudit::LogAudit(
       container_(std::move(container)),
       sink_(&sink),
       cancel_(&cancel),
-      has_whole_log_(sink.since().empty()) {
+      has_whole_log_(sink.since().empty()),
+      is_in_backlog_(has_whole_log_) {
     if (kind == Engine::Docker) {
         sink.drop_replays();
     }
@@ -58,11 +59,23 @@ std::optional<std::string> LogAudit::read_log(std::size_t bytes_max) const {
     return read || out.size() >= bytes_max ? std::optional(std::move(out)) : std::nullopt;
 }
 
+bool LogAudit::take_full_backlog() {
+    if (!is_in_backlog_) {
+        return false;
+    }
+    const WallTime first_read_at = first_read_at_.value_or(io::wall_now());
+    first_read_at_ = first_read_at;
+    const bool is_full = stored_bytes(sink_->digest()) >= container_.allowance_bytes;
+    is_in_backlog_ =
+        !is_full && parse_rfc3339(sink_->since()).value_or(WallTime{}) <= first_read_at;
+    return is_full;
+}
+
 std::string LogAudit::after_batch() {
     if (kind_ != Engine::Docker) {
         return "";
     }
-    bool has_loss = sink_->take_gap();
+    bool has_loss = sink_->take_gap() || take_full_backlog();
     // While the reader is in a file that Docker has deleted, Docker will skip the next one too.
     const std::int64_t interval =
         std::max(container_.allowance_bytes / kChecksPerDockerFile, kBytesBetweenChecksMin);

@@ -33,6 +33,9 @@ public:
     std::string at_end();
 
 private:
+    /// Returns true, once, if the output from before the first read fills one of Docker's files.
+    /// Docker has then rotated its log, and may have deleted the start.
+    bool take_full_backlog();
     /// Returns the start of the container's whole log, or nothing if the engine fails.
     std::optional<std::string> read_log(std::size_t bytes_max) const;
 
@@ -42,6 +45,9 @@ private:
     LogSink* sink_;
     EngineCancel* cancel_;
     bool has_whole_log_;
+    /// The sink has nothing yet that the container wrote after the first read.
+    bool is_in_backlog_;
+    std::optional<WallTime> first_read_at_;
     /// How much of Docker's files the sink had read at the last check.
     std::int64_t checked_bytes_{};
     std::optional<Instant> reported_at_;

@@ -90,3 +90,20 @@ def test_output_that_outgrows_the_engines_files_is_whole_or_reported(place, paus
     numbers, is_reported = numbers_and_report(place[0], name)
     print(f"{len(numbers)} lines, {len(set(numbers))} different ones, reported: {is_reported}")
     assert is_reported or numbers == list(range(1, 75_001))
+
+
+def test_output_that_docker_deleted_before_the_first_read_is_reported(place):
+    agent, driver = place
+    if driver == "podman":
+        pytest.skip("applies only to Docker")
+    script = "until [ -e /alloc/go ]; do sleep 0.1; done; busybox seq 75000; : > /alloc/done"
+    name = start(place, "unread", script, LogConfig={"MaxFiles": 1, "MaxFileSizeMB": 1})
+    shared = Path(agent.data_dir) / "alloc" / running(agent, name)["ID"] / "alloc"
+    agent.kill()
+    (shared / "go").touch()
+    until("the end of the output", (shared / "done").exists)
+    agent.start()
+    agent.api().wait_leader()
+    numbers, is_reported = numbers_and_report(agent, name)
+    assert numbers[0] > 1 and numbers == list(range(numbers[0], 75_001))
+    assert is_reported
