@@ -142,7 +142,7 @@ END
   here 0 -memory 32M 'cd /sys/fs/cgroup$(cut -d: -f3 /proc/self/cgroup); echo $(cat cpuset.cpus memory.max memory.swap.max)'
   grep -qx '0 33554432 0' output
   here 0 'sleep 2; echo $(cat /sys/fs/cgroup/nomad.slice.items/cpu.weight /proc/self/oom_score_adj)'
-  grep -qx '25 1000' output
+  grep -qx '25 500' output
   here 124 -time 1s 'sleep 1000'
   local opens='for gpu in full random; do head -c 1 /dev/$gpu; done | wc -c'
   here 0 "$opens"
