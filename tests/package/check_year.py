@@ -195,10 +195,11 @@ class Year:
     def enable_ufw(self):
         self.run("sudo ufw allow 22 && sudo ufw --force enable")
         said = self.run("sudo nomad-lite doctor", check=False)
-        # A closed port causes no alert.
-        assert "Nothing needs attention" in self.top()
+        shown = self.top()
+        # The later events need the open ports, so the assertions come last.
         self.run("\n".join(["set -e", *re.findall(r"^ +(sudo ufw .*)", said, re.M)]))
         self.check()
+        assert "Nothing needs attention" in shown, f"a closed port has caused an alert:\n{shown}"
         assert "ufw allow 8081/tcp" in said, f"doctor does not name the static port:\n{said}"
 
     def move_data(self):
