@@ -588,6 +588,37 @@ TEST_F(SupervisorTest, WhatANodeThatIsGoneLeftInMemoryIsTakenAway) {
     EXPECT_EQ(wait_exit("b").exit_code, 0);
 }
 
+TEST_F(SupervisorTest, ACopyOfItsDirectoryStartsTasksAfterTheOriginalsSupervisorHasExited) {
+    greet();
+    const std::string original = dir_ + "/s/fifo";
+    if (!std::filesystem::is_symlink(original)) {
+        GTEST_SKIP() << "no file system in memory";
+    }
+    std::filesystem::create_directory(dir_ + "/copy");
+    std::filesystem::copy_symlink(original, dir_ + "/copy/fifo");
+    auto copy = SupervisorClient::open(dir_ + "/copy", [](const ExitInfo&) {});
+    ASSERT_TRUE(copy.has_value()) << copy.error().message;
+    (*copy)->start_reading();
+    Box<Result<std::vector<TaskInfo>>> listed;
+    (*copy)->list([&](auto list) { listed.put(std::move(list)); });
+    ASSERT_TRUE(listed.take().has_value());
+
+    Box<Result<void>> ended;
+    client_->shutdown([&](auto result) { ended.put(result); });
+    ASSERT_TRUE(ended.take().has_value());
+    client_.reset();
+    const auto deadline = std::chrono::steady_clock::now() + kPatience;
+    while (std::filesystem::is_symlink(original)) {
+        ASSERT_LT(std::chrono::steady_clock::now(), deadline);
+        std::this_thread::yield();
+    }
+
+    // TearDown() ends the copy's task and its supervisor.
+    client_ = std::move(*copy);
+    const auto task = spawn(shell("a", "exec sleep 1000"));
+    EXPECT_TRUE(task.has_value()) << task.error().message;
+}
+
 TEST_F(SupervisorTest, WithoutATaskAndWithoutAnAgentNobodyStays) {
     ASSERT_TRUE(
         spawn(shell("a", "while [ ! -e go ]; do sleep 0.01; done; exit 7")).has_value()

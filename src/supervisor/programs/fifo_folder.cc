@@ -117,8 +117,11 @@ void make_fifo_folder() {
     if (known.empty() && errno != ENOENT) {
         return;
     }
+    // A copy of the directory links to the original's folder, which that supervisor removes when it
+    // exits.
+    const bool is_own = stat(".", &here) == 0 && known.ends_with("/" + name_of(here));
     // Gone with the last boot, perhaps.
-    if (!known.empty() && claim(known)) {
+    if (is_own && claim(known)) {
         name_home(known);
         sweep(known);
         return;
