@@ -213,3 +213,17 @@ def test_a_check_passes_after_a_change_of_address():
             return next(one["Status"] for one in a.api(f"/v1/client/allocation/{web.id}/checks").values() if one["Timestamp"] > changed + 1)
 
         assert until("a check after the change", lambda: later_result() in ("success", "failure") and later_result()) == "success"
+
+
+def test_an_allocation_keeps_its_address_if_the_agent_dies_right_after_joining():
+    with Site(2) as site:
+        a = site.machine("a")
+        site.install()
+        caller = site.run("caller", "a")
+        site.submit(site.job("web", "b", ""))
+        b = site.machine("b").install(*a.invite())
+        until("the task to start", lambda: 'task "t" started' in b.log())
+        b.kill()
+        b.start()
+        until("the service to be registered again", lambda: "registered at" in b.log().partition("reattached")[2])
+        caller.reaches(site.address("web"), site.allocs("web")[0])

@@ -157,6 +157,10 @@ void NodeNetwork::reconcile() {
             reported_.reset();
         }
     }
+    // Without the file, the next agent would not look for the addresses that are handed out below.
+    if (const bool is_first_save = save_at_ == Instant{}; has_synced_ && is_first_save) {
+        save();
+    }
     if (std::string server = session_->status().server; !server.empty()) {
         server_ = std::move(server);
     }
