@@ -50,8 +50,10 @@ def test_the_namespace_that_holds_the_most_loses_logs_first(disk):
         until("the logs to be retained", lambda: retained(disk) == [1, 9, 9, 9, 9])
         leave_free(disk, 68)
         until("room", lambda: shutil.disk_usage(disk).free > 80 * MEGABYTE)
-        assert retained(disk) == [1, 9, 9]
+        # The space is free a moment before the emptied directory is gone.
+        until("the deletion to end", lambda: len(retained(disk)) <= 3)
         until("the node to take work", lambda: "nearly full" not in agent.cli("node", "status", "-self").stdout)
+        assert retained(disk) == [1, 9, 9]
         node = "/v1/node/" + agent.api().get("/v1/nodes")[0]["ID"]
         agent.api().wait("the node's event", node, lambda found: any("deleted logs" in event["Message"] for event in found["Events"]))
         oldest = min(agent.api().get("/v1/jobs?namespace=noisy"), key=lambda job: job["CreateIndex"])["ID"]
