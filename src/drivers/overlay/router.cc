@@ -124,6 +124,13 @@ Result<std::unique_ptr<Router>> Router::open(
     return out;
 }
 
+Router::~Router() {
+    // Closing is not enough, because a child between fork and exec shares the open file.
+    if (lock_) {
+        ::flock(lock_.get(), LOCK_UN);
+    }
+}
+
 Result<void> Router::remove() {
     if (!io::exists(router_lock_path())) {
         return {};

@@ -18,6 +18,11 @@ public:
         friend bool operator==(const Settings&, const Settings&) = default;
     };
 
+    Router() = default;
+    Router(const Router&) = delete;
+    Router& operator=(const Router&) = delete;
+    ~Router();
+
     /// Adopts the router that an earlier agent of this node created, or replaces any other.
     /// Errors: AlreadyExists if another running agent owns it.
     static Result<std::unique_ptr<Router>> open(

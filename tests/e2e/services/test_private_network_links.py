@@ -1,4 +1,6 @@
 """The private network on difficult networks, and when it is enabled, disabled or damaged."""
+import ctypes
+import os
 import socket
 import time
 from pathlib import Path
@@ -6,6 +8,15 @@ from pathlib import Path
 import netns
 from harness import BINARY, DEADLINE, earlier_release, stop_leftovers, until
 from private_network import CHECK, Site, long_test, say, within
+
+PIDFD_GETFD = 438
+
+
+def inherited_file(pid, path):
+    """Shares a process's open file and its lock, as each of its children does between fork and exec."""
+    (number,) = [int(link.name) for link in Path(f"/proc/{pid}/fd").iterdir() if os.path.realpath(link) == path]
+    with open(os.pidfd_open(pid), "rb") as process:
+        return open(ctypes.CDLL(None).syscall(PIDFD_GETFD, process.fileno(), number, 0), "rb")
 
 
 def test_an_existing_cluster_enables_and_disables_it():
@@ -34,8 +45,9 @@ def test_an_existing_cluster_enables_and_disables_it():
 
         for job in ("caller", "new"):
             a.cli("job", "stop", "-detach", "-no-shutdown-delay", job)
-        a.cli("network", "disable")
-        until("the routers to go", lambda: not any("nomad-net" in host.sh("ip link") or Path("/run/netns", host.router.namespace).exists() for host in (a, b)))
+        with inherited_file(b.popen.pid, f"/run/{b.router.namespace}.lock"):
+            a.cli("network", "disable")
+            until("the routers to go", lambda: not any("nomad-net" in host.sh("ip link") or Path("/run/netns", host.router.namespace).exists() for host in (a, b)))
         a.cli("network", "enable", "-range", "10.72.0.0/13")
         until("the overlap", lambda: "node a: its route to 10.74.0.0/16 overlaps" in a.cli("network", "status", check=False).stdout)
         assert site.run("unconnected", "a").address is None
