@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from bucket_support import APPEND_ONLY, open_site, tree
-from harness import BINARY, until
+from harness import BINARY, DEADLINE, until
 from manual_pages import blocks, page_path
 from private_network import long_test
 from s3_server import KEY, SECRET, S3Server
@@ -118,9 +118,15 @@ def test_verification_keeps_to_its_limit_and_can_be_turned_off(site):
 
 
 def test_inconsistent_backups_can_be_accepted(site):
+    warned = []
+
+    def back_up():
+        warned.append("is inconsistent" in site.nomad("volume", "backup", "files"))
+        return warned[-3:] == [True] * 3
+
+    # A backup is consistent if a busy machine holds up the writer meanwhile.
     with changing(site.files / "log"):
-        for _ in range(3):
-            site.nomad("volume", "backup", "files")
+        until("three inconsistent backups in a row", back_up, 5 * DEADLINE)
     (problem,) = site.problems()
     site.nomad(*problem["Verdict"]["Help"].split("nomad-lite ")[1].split())
     site.nomad("cluster", "backup", "-status")

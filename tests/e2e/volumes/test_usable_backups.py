@@ -144,8 +144,10 @@ def changing(path):
     done = threading.Event()
 
     def write():
-        while not done.wait(0.001):
-            path.write_text(str(time.time_ns()))
+        # Truncating the file would wait for the disk, and on a busy one a whole copy fits into that wait.
+        with open(path, "wb", buffering=0) as file:
+            while not done.wait(0.001):
+                os.pwrite(file.fileno(), str(time.time_ns()).encode(), 0)
 
     writer = threading.Thread(target=write)
     writer.start()
