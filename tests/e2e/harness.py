@@ -118,16 +118,19 @@ class Api:
         """Blocking reads of `path` until wanted(answer) is true."""
         deadline = _allowing_for_sanitizers(deadline)
         end = time.monotonic() + deadline
-        index = 0
-        answer = problem = None
+        index, interval = 0, POLL
+        answer = problem = asked = None
         while time.monotonic() < end:
-            separator = "&" if "?" in path else "?"
+            # Without a newer index, the next read may return at once too.
+            if asked is not None and index <= asked:
+                time.sleep(interval)
+                interval = min(POLL_MAX, interval * 1.05)
+            separator, asked = "&" if "?" in path else "?", index
             try:
                 answer, index = self.call("GET", f"{path}{separator}index={index}&wait=2s")
             except (ApiError, OSError) as error:
                 # No leader just now, or the object is not there yet.
                 answer, index = error, 0
-                time.sleep(POLL)
                 continue
             # Null, as of a job's deployment: it is not there yet either.
             got, problem = (None, None) if answer is None else _attempt(wanted, answer)
@@ -397,11 +400,13 @@ def unmount_leftovers(folder):
 
 def remove_leftovers_of_allocations(folder):
     """The control groups and network namespaces of tasks that were killed with their agent: hundreds in a run of the suite."""
-    for alloc in map(os.path.basename, glob.glob(f"{folder}/*/alloc/*-*-*-*-*")):
-        for parent in ("*/nomad.slice*", "nomad.slice*/share.slice"):
-            for group in glob.glob(f"/sys/fs/cgroup/{parent}/{alloc}.*"):
+    allocs = set(map(os.path.basename, glob.glob(f"{folder}/*/alloc/*-*-*-*-*")))
+    for parent in glob.glob("/sys/fs/cgroup/*/nomad.slice*") + glob.glob("/sys/fs/cgroup/nomad.slice*/share.slice") if allocs else ():
+        for group in glob.glob("*.*", root_dir=parent):
+            if group.split(".")[0] in allocs:
                 with contextlib.suppress(OSError):
-                    os.rmdir(group)
+                    os.rmdir(f"{parent}/{group}")
+    for alloc in allocs:
         if os.path.exists(f"/run/netns/{alloc}"):
             subprocess.run(["ip", "netns", "delete", alloc], check=False)
 
