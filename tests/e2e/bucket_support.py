@@ -1,41 +1,20 @@
 """An installed machine that backs up the volume "files" to a real S3 server, through a proxy that can inject faults."""
 
-import base64
 import contextlib
 import hashlib
 import json
 import os
 import secrets
-import subprocess
 import urllib.request
 from pathlib import Path
 
 from harness import BINARY, DEADLINE, Cluster, until
 from installed import Machine
+from restic_repository import initial_files
 from s3_proxy import Fault, S3Proxy
 from s3_server import KEY, SECRET
 
 APPEND_ONLY = ("deny", r"^DELETE (?!.*/_backups/.*/locks/)")
-POLY1305_PRIME, POLY1305_MASK = (1 << 130) - 5, 0x0FFFFFFC0FFFFFFC0FFFFFFC0FFFFFFF
-
-
-def aes(cipher, key, data, *options):
-    return subprocess.run(["openssl", "enc", cipher, "-nopad", "-K", key.hex(), *options], input=data, capture_output=True, check=True).stdout
-
-
-def seal(key, plain):
-    """Encrypts as "Keys, Encryption and MAC" in restic's design document describes. `key` has the 64 bytes of the keys encrypt, k and r."""
-    nonce = os.urandom(16)
-    sealed = aes("-aes-256-ctr", key[:32], plain, "-iv", nonce.hex())
-    tag, factor = 0, int.from_bytes(key[48:], "little") & POLY1305_MASK
-    for at in range(0, len(sealed), 16):
-        tag = (tag + int.from_bytes(sealed[at:at + 16] + b"\1", "little")) * factor % POLY1305_PRIME
-    tag += int.from_bytes(aes("-aes-128-ecb", key[32:48], nonce), "little")
-    return nonce + sealed + (tag % (1 << 128)).to_bytes(16, "little")
-
-
-def encoded(data):
-    return base64.b64encode(data).decode()
 
 
 def tree(folder):
@@ -52,21 +31,13 @@ class Site:
         self.files = self.path_of("files")
         self.password = self.machine.cli("operator", "store", "key").stdout.strip()
         self.master_key = os.urandom(64)
-        self.create_repository()
+        for name, content in initial_files(self.password, self.master_key).items():
+            self.stored("PUT", name, content)
 
     def settings(self, **changes):
         fields = {"endpoint": self.proxy.address, "bucket": "tests", "region": "us-east-1", "prefix": self.prefix, "access_key_id": KEY,
                   "secret_access_key": SECRET}
         return "s3 {\n" + "".join(f'  {key} = "{value}"\n' for key, value in (fields | changes).items()) + "}\n"
-
-    def create_repository(self):
-        """restic's own key takes half a second of CPU time to open, in each of its many runs. This one takes none."""
-        salt, key = os.urandom(64), self.master_key
-        master = {"encrypt": encoded(key[:32]), "mac": {"k": encoded(key[32:48]), "r": encoded(key[48:])}}
-        data = seal(hashlib.scrypt(self.password.encode(), salt=salt, n=16, r=1, p=1, dklen=64), json.dumps(master).encode())
-        self.add("keys", json.dumps({"kdf": "scrypt", "N": 16, "r": 1, "p": 1, "salt": encoded(salt), "data": encoded(data)}).encode())
-        config = {"version": 2, "id": secrets.token_hex(32), "chunker_polynomial": "25b468838dcb75"}
-        self.stored("PUT", "config", seal(key, json.dumps(config).encode()))
 
     def stored(self, method, name, content=None):
         """Accesses a file of the repository behind the cluster's back."""

@@ -1,10 +1,21 @@
 """This file makes pytest add its directory to the import path, so tests in subdirectories can import the harness and each other."""
+import os
+import shutil
 import subprocess
 
 import pytest
-from harness import ABORT, Cluster
+from harness import ABORT, E2E, Cluster
 
 BUSIEST = 12
+ORIGINAL_PATH = os.environ["PATH"]
+if "NL_LONG" not in os.environ and shutil.which("restic") in ("/usr/local/bin/restic", "/usr/bin/restic"):
+    os.environ["PATH"] = f"{E2E}/programs:{ORIGINAL_PATH}"
+
+
+@pytest.fixture
+def plain_restic(monkeypatch):
+    """Lets agents find restic itself instead of programs/restic, so that `restic init` creates the repositories."""
+    monkeypatch.setenv("PATH", ORIGINAL_PATH)
 
 
 @pytest.fixture

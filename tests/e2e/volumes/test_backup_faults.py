@@ -13,8 +13,9 @@ import subprocess
 from datetime import UTC, datetime
 
 import pytest
-from bucket_support import APPEND_ONLY, open_site, seal, tree
+from bucket_support import APPEND_ONLY, open_site, tree
 from harness import BINARY, DEADLINE, until
+from restic_repository import seal
 from s3_server import S3Server
 from volumes.test_usable_backups import changing
 

@@ -118,6 +118,7 @@ def assert_no_secret_is_shown(agent, secrets):
 
 
 @needs_exec
+@pytest.mark.usefixtures("plain_restic")
 def test_a_database_under_load_comes_back_from_a_folder(tmp_path):
     with Cluster() as cluster:
         agent = backup_agent(cluster, shared=tmp_path / "shared")
@@ -143,6 +144,7 @@ def test_a_database_under_load_comes_back_from_a_folder(tmp_path):
 
 
 @needs_exec
+@pytest.mark.usefixtures("plain_restic")
 def test_a_database_comes_back_from_s3_in_another_cluster(tmp_path):
     with S3Server(str(tmp_path)) as s3:
         store = {"Kind": "s3", "Endpoint": s3.address, "Bucket": "tests", "Region": "us-east-1", "Prefix": "one", "AccessKeyID": KEY, "SecretAccessKey": SECRET}
@@ -266,6 +268,7 @@ def test_what_is_missing_or_wrong_is_named(tmp_path):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="a mount namespace requires root")
+@pytest.mark.usefixtures("plain_restic")
 def test_a_node_without_restic_says_so(tmp_path, monkeypatch):
     # For this agent only, restic is replaced by a file that is not executable.
     hiding = tmp_path / "nomad-lite"
