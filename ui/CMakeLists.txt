@@ -10,3 +10,7 @@ endforeach()
 set_tests_properties(ui/unit PROPERTIES LABELS unit PROCESSORS 2)
 # It runs two browsers at a time, next to other tests that take most of the CPU.
 set_tests_properties(ui/e2e PROPERTIES LABELS ui PROCESSORS 2 COST 2000 TIMEOUT 3000)
+# Chromium's headless shell takes a fifth less CPU time. tools/long_tests uses the whole browser.
+if(EXISTS /usr/bin/chromium-headless-shell AND NOT DEFINED ENV{CHROMIUM})
+  set_property(TEST ui/e2e APPEND PROPERTY ENVIRONMENT CHROMIUM=/usr/bin/chromium-headless-shell)
+endif()
