@@ -123,7 +123,7 @@ function(nl_module name kind)
     # The simulator's tests compute for 100 s, and on a busy machine get a fifth of a core.
     set_tests_properties(unit/${name} PROPERTIES LABELS unit TIMEOUT ${NL_UNIT_TIMEOUT})
     # With sanitizers, ./test already gives each test a whole core.
-    if(CMAKE_BUILD_TYPE STREQUAL Release AND NOT kind STREQUAL "os")
+    if(NOT NL_SANITIZE AND NOT kind STREQUAL "os")
       # These only compute, and have no clock. One after the other, they use the time in which the end-to-end tests wait.
       set_tests_properties(unit/${name} PROPERTIES RESOURCE_LOCK computation COST 1400)
     elseif(NOT NL_SANITIZE)
