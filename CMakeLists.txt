@@ -59,6 +59,8 @@ if(NOT NL_SANITIZE)
 endif()
 add_compile_definitions(_GLIBCXX_ASSERTIONS)
 add_link_options(LINKER:-z,relro,-z,now LINKER:--build-id)
+# Unlike Debian's GCC, Clang lists every library. The loader searches them in turn for each symbol, which makes every start a half longer.
+add_link_options($<$<CONFIG:Fast>:LINKER:--as-needed>)
 if(NL_SANITIZE)
   add_compile_options(-fsanitize=${NL_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${NL_SANITIZE})
