@@ -25,6 +25,8 @@ class FakeEngine:
         self.changed = threading.Condition()
         self.removal_seconds = 0
         self.slow = {}  # Seconds before the answer, by path.
+        self.may_start = threading.Event()
+        self.may_start.set()
         self.made = 0
         self.events = []
         engine = self
@@ -132,6 +134,7 @@ class Connection(BaseHTTPRequestHandler):
                 e.containers.pop(one["Id"], None)
             return self.answer(204)
         if call == "/start":
+            e.may_start.wait()
             with e.changed:
                 one["running"] = True
                 e.changed.notify_all()

@@ -205,7 +205,9 @@ void ContainerdTasks::start(
         const std::scoped_lock lock(mutex_);
         node_id_ = spec.node_id;
     }
-    workers_.post([this, driver, spec, ticket] { run_start(driver, spec, ticket); });
+    workers_.post([this, driver, spec, ticket, starting = starting_.add(spec.id)] {
+        run_start(driver, spec, ticket);
+    });
 }
 
 void ContainerdTasks::run_start(
@@ -367,7 +369,7 @@ Result<void> ContainerdTasks::create_and_start(
 }
 
 void ContainerdTasks::recover(const client::TaskHandle& handle, Ticket ticket) {
-    workers_.post([this, handle, ticket] {
+    workers_.post([this, handle, ticket, starting = starting_.add(handle.id)] {
         auto task = find(handle.id);
         if (!task) {
             auto kept = decode<Kept>(handle.state);
@@ -691,7 +693,7 @@ void ContainerdTasks::remove_dangling() {
             const auto id = client::TaskId::parse(
                 instance == one.labels().end() ? std::string() : instance->second
             );
-            if (!id || find(*id) ||
+            if (!id || starting_.contains(*id) || find(*id) ||
                 now_s - one.created_at().seconds() < policy_.gc_dangling_grace.ns / 1'000'000'000) {
                 continue;
             }

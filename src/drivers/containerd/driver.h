@@ -11,6 +11,7 @@
 #include "drivers/event_sink.h"
 #include "drivers/processes/cgroups.h"
 #include "drivers/processes/core_pool.h"
+#include "drivers/starting_tasks.h"
 #include "drivers/usage/cpu_meter.h"
 #include "drivers/workers.h"
 #include "io/loop.h"
@@ -92,6 +93,7 @@ private:
     EngineCancel stop_;
     std::mutex mutex_;
     std::map<client::TaskId, std::shared_ptr<Task>> tasks_;
+    StartingTasks starting_;
     std::string node_id_;
     io::EventLoop loop_;
     Workers workers_;

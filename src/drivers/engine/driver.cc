@@ -344,7 +344,7 @@ void EngineDriver::remove_dangling() {
     workers_.post([this] {
         containers_.remove_dangling(
             node_id_,
-            {[this](const client::TaskId& id) { return find(id) != nullptr; },
+            {[this](const client::TaskId& id) { return starting_.contains(id) || knows(id); },
              [this](const Uuid& alloc) { return !network_wanted_ || network_wanted_(alloc); }},
             stop_
         );

@@ -14,6 +14,7 @@
 #include "drivers/engine/sandboxes.h"
 #include "drivers/engine/task_networks.h"
 #include "drivers/processes/core_pool.h"
+#include "drivers/starting_tasks.h"
 #include "drivers/usage/cpu_meter.h"
 #include "drivers/workers.h"
 #include "io/loop.h"
@@ -128,6 +129,7 @@ private:
     std::function<bool(const Uuid&)> network_wanted_;
     std::mutex mutex_;
     std::map<client::TaskId, std::shared_ptr<Task>> tasks_;
+    StartingTasks starting_;
     std::vector<std::pair<std::shared_ptr<std::atomic<bool>>, std::thread>> threads_;
     bool was_detected_{false};
     /// Of the last close look; how many looks ago it was, 0 if there is none to go by.

@@ -27,7 +27,9 @@ bool may_help_to_retry(const Error& error) {
 }  // namespace
 
 void EngineDriver::start(const client::TaskSpec& spec, Ticket ticket) {
-    workers_.post([this, spec, ticket] { run_start(spec, ticket); });
+    workers_.post([this, spec, ticket, starting = starting_.add(spec.id)] {
+        run_start(spec, ticket);
+    });
 }
 
 void EngineDriver::run_start(const client::TaskSpec& spec, Ticket ticket) {
@@ -265,7 +267,9 @@ Result<Value> EngineDriver::start_container(const std::string& container) {
 }
 
 void EngineDriver::recover(const client::TaskHandle& handle, Ticket ticket) {
-    workers_.post([this, handle, ticket] { run_recover(handle, ticket); });
+    workers_.post([this, handle, ticket, starting = starting_.add(handle.id)] {
+        run_recover(handle, ticket);
+    });
 }
 
 void EngineDriver::run_recover(const client::TaskHandle& handle, Ticket ticket) {

@@ -120,6 +120,23 @@ def test_containers_that_nobody_wants_are_removed_once(place):
     purge(agent, name)
 
 
+def test_a_container_that_is_slow_to_start_is_not_an_orphan(place):
+    engine, agent = place('    gc {\n      dangling_containers {\n        period = "100ms"\n        creation_grace = "100ms"\n      }\n    }\n')
+
+    def sweeps():
+        return sum(path.endswith("nomad-lite.node_id%22%5D%7D") for _, path in engine.requests)
+    engine.may_start.clear()
+    name = run(agent, job("slow", "docker", {"image": "app:1"}, kind="service"))
+    until("the container", lambda: engine.made)
+    before = sweeps()
+    until("three sweeps", lambda: sweeps() >= before + 3)
+    engine.may_start.set()
+    assert list(engine.containers) == ["c1"]
+    running(agent, name)
+    assert engine.made == 1 and "orphaned" not in agent.log()
+    purge(agent, name)
+
+
 def test_docker_from_a_snap_is_unhealthy():
     with Cluster() as cluster:
         engine = FakeEngine(socket_in(cluster.folder), root="/var/snap/docker/common/var-lib-docker")
