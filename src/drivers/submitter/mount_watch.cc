@@ -19,7 +19,9 @@
 namespace nl::drivers {
 namespace {
 
-constexpr std::size_t kRememberedMountsMax = 64;
+constexpr std::size_t kRememberedMountsMax = 256;
+/// Mounts that are merely present leave the other places to those that /etc/fstab or a job needs.
+constexpr std::size_t kPresentMountsMax = 64;
 constexpr Duration kMountProbeTimeout = seconds(10);
 
 std::set<std::string> configured_mount_points() {
@@ -75,7 +77,7 @@ void MountWatch::start(std::string file, std::string own_directory) {
     read_table();
     // A later mount counts only if /etc/fstab or a job needs it, because it may be a passing one.
     for (const io::MountEntry& mount : table_) {
-        remember(mount);
+        remember(mount, kPresentMountsMax);
     }
 }
 
@@ -100,13 +102,13 @@ bool MountWatch::is_automounted(const io::MountEntry& mount) const {
     });
 }
 
-void MountWatch::remember(const io::MountEntry& mount) {
+void MountWatch::remember(const io::MountEntry& mount, std::size_t limit) {
     std::vector<std::string>& points = inventory_.points;
     if (std::ranges::count(points, mount.point) > 0 || !is_team_storage(mount, own_directory_) ||
         is_automounted(mount)) {
         return;
     }
-    if (points.size() >= kRememberedMountsMax) {
+    if (points.size() >= limit) {
         const auto stale = std::ranges::find_if(points, [this](const std::string& point) {
             return !is_mounted(point) && !configured_.contains(point);
         });
@@ -166,7 +168,7 @@ void MountWatch::refresh() {
     std::set<std::string> dead;
     for (const io::MountEntry& mount : table_) {
         if (configured_.contains(mount.point)) {
-            remember(mount);
+            remember(mount, kRememberedMountsMax);
         }
         if (!mount.has_server() || !is_team_storage(mount, own_directory_)) {
             continue;
@@ -245,7 +247,7 @@ std::string MountWatch::fault_of(const std::string& directory, const std::string
         }
     }
     if (is_below_mount(proof, mount.point)) {
-        remember(mount);
+        remember(mount, kRememberedMountsMax);
     }
     if (!mount.has_server() || !is_team_storage(mount, own_directory_)) {
         return "";

@@ -50,7 +50,7 @@ private:
     void read_table();
     bool is_mounted(const std::string& point) const;
     bool is_automounted(const io::MountEntry& mount) const;
-    void remember(const io::MountEntry& mount);
+    void remember(const io::MountEntry& mount, std::size_t limit);
     void save() const;
     /// Starts a request, unless one is in progress.
     Probe& probe(const io::MountEntry& mount);

@@ -59,6 +59,8 @@ def pair():
     with team_machines(2, install=False) as (first, second):
         for machine in (first, second):
             add_breakable_parts(machine)
+        # A node remembers only 64 of the mounts that it merely finds, and these come first.
+        second.run("sh", "-ec", "for n in $(seq 64); do mkdir -p /var/lib/disks/$n; mount -t tmpfs disk /var/lib/disks/$n; done")
         second.run("mount", "--bind", first.homes / "one", HOME)
         first.run(BINARY, "install", "-users", "lab", "-slurm")
         first.wait_for_team()
@@ -68,6 +70,7 @@ def pair():
         first.cli("user", "trust", "gpu2")
         first.cli("user", "settings", "-shared", "/var/lib/home")
         wait_for_lines(first, "sinfo -h -N -o '%N %t'", "gpu1 idle", "gpu2 idle")
+        first.sh("one", "srun --mem=100M -w gpu2 true")
         yield first, second
 
 
