@@ -293,6 +293,18 @@ def test_traffic_continues_without_agents_and_host_rules(site):
         assert (say(link)[0], site.address("web")) == (site.web.id, address)
 
 
+def test_a_failed_save_of_the_directory_is_repeated(site):
+    host = site.hosts[2]
+    saved = host.key.with_name("directory")
+    saved.unlink()
+    saved.mkdir()
+    alloc = site.run("unsaved", "c")
+    # A later change must not be what saves it.
+    until("two failures", lambda: host.log().count("failed to save the private network's state") >= 2)
+    saved.rmdir()
+    until("the saved address", lambda: saved.exists() and alloc.id.encode() in saved.read_bytes())
+
+
 def test_private_keys_stay_on_their_nodes(site, tmp_path):
     site.server.cli("operator", "snapshot", "save", str(tmp_path / "snapshot"))
     with tarfile.open(tmp_path / "snapshot") as archive:

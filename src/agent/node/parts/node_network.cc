@@ -16,6 +16,8 @@ constexpr Duration kNetworkTick = seconds(1);
 constexpr Duration kPrivateAddressTimeout = seconds(60);
 /// Limits the rate of saving the directory to 200 kB per second.
 constexpr Duration kSaveDelayPerByte{5'000};
+/// How soon a failed save is repeated. The disk may have been full for a while.
+constexpr Duration kSaveRetryInterval = seconds(10);
 
 /// The virtual domain goes first, because a wildcard record in another search domain would
 /// otherwise send the calls of a service, and their credentials, to another host.
@@ -348,6 +350,8 @@ void NodeNetwork::save() {
         io::log_warn(
             "network", "failed to save the private network's state: {}", saved.error().message
         );
+        unsaved_ = true;
+        save_at_ = std::max(save_at_, io::now() + kSaveRetryInterval);
     }
 }
 
