@@ -146,11 +146,7 @@ function(nl_module name kind)
       # These only compute, and have no clock. One after the other, they use the time in which the end-to-end tests wait.
       set_tests_properties(unit/${name} PROPERTIES RESOURCE_LOCK computation COST 1400)
     elseif(NOT NL_SANITIZE)
-      set_tests_properties(unit/${name} PROPERTIES PROCESSORS 2)
-      if(CMAKE_BUILD_TYPE STREQUAL Fast)
-        # Two slots are rarely free at once. Unless these start first, they end the quick suite alone and leave the cores idle.
-        set_tests_properties(unit/${name} PROPERTIES COST 1300)
-      endif()
+      set_tests_properties(unit/${name} PROPERTIES PROCESSORS 2 COST ${NL_TWO_SLOTS_COST})
     endif()
   endif()
 endfunction()

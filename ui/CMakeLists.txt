@@ -7,7 +7,7 @@ foreach(kind unit e2e)
   set_tests_properties(ui/${kind} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900
     ENVIRONMENT "NL_UI=${NL_UI};NOMAD_LITE=${NL_TESTED_PROGRAM}")
 endforeach()
-set_tests_properties(ui/unit PROPERTIES LABELS unit PROCESSORS 2)
+set_tests_properties(ui/unit PROPERTIES LABELS unit PROCESSORS 2 COST ${NL_TWO_SLOTS_COST})
 # It runs two browsers at a time, next to other tests that take most of the CPU.
 set_tests_properties(ui/e2e PROPERTIES LABELS ui PROCESSORS 2 COST 2000 TIMEOUT 3000)
 # Chromium's headless shell takes a fifth less CPU time. tools/long_tests uses the whole browser.

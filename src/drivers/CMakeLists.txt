@@ -2,6 +2,7 @@ find_package(Threads REQUIRED)
 find_package(CURL REQUIRED)
 find_package(LibArchive REQUIRED)
 find_package(Protobuf REQUIRED)
+nl_link_archives()
 
 # A small program of its own (nl_static_program: src/supervisor).
 nl_static_program(nomad-lite-shim programs/shim_main.cc programs/log_writer.cc programs/stop_recorder.cc programs/launcher.cc programs/process_family.cc programs/device_filter.cc

@@ -37,9 +37,10 @@ if(NL_SANITIZE STREQUAL thread)
   target_link_libraries(nl_proto INTERFACE $<TARGET_OBJECTS:tsan_grpc>)
 endif()
 
+nl_link_archives()
 nl_module(io os
   DEPS base crypto env hcl expr wire dns routing request acme
-  LIBS nl_proto spdlog::spdlog RocksDB::rocksdb-shared OpenSSL::SSL OpenSSL::Crypto CURL::libcurl ZLIB::ZLIB absl::time Threads::Threads
+  LIBS nl_proto spdlog::spdlog $<IF:$<BOOL:${NL_LINK_ARCHIVES}>,RocksDB::rocksdb,RocksDB::rocksdb-shared> OpenSSL::SSL OpenSSL::Crypto CURL::libcurl ZLIB::ZLIB absl::time Threads::Threads
   EXCLUDE "/src/io/http/" "/src/io/static_link/")
 # Static programs link their own copy of this file (NlStatic.cmake), so it must be a separate member of the archive.
 set_source_files_properties(spawn.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
