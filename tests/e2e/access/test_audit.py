@@ -209,10 +209,13 @@ def test_files_are_turned_and_best_effort_waits_for_nobody():
         agent.api().wait_leader()
         for _ in range(40):
             agent.api().get("/v1/jobs")
-        until("two files that were put aside", lambda: len(files(agent)) == 3)
         # A busy writer puts many lines into one file, so those requests may not have filled a fourth.
-        until("a removed file", lambda: agent.api().get("/v1/jobs") == [] and any("rotate_max_files" in one["payload"].get("note", "") for one in lines(agent)))
+        until("a removed file", lambda: agent.api().get("/v1/jobs") == [] and "rotate_max_files is 2" in agent.log())
         agent.popen.send_signal(signal.SIGHUP)
-        told = until("a whole log", lambda: (done := agent.cli("operator", "audit", "verify", files(agent)[-1], check=False)).returncode == 0 and done.stdout)
+        verify = ("operator", "audit", "verify", files(agent)[-1])
+        until("a whole log", lambda: agent.cli(*verify, check=False).returncode == 0)
+        # The writer lags behind the requests, so files are renamed and removed until the agent has stopped.
+        agent.terminate()
+        told = subprocess.run([BINARY, *verify], capture_output=True, text=True, check=True).stdout
         assert "in 3 files" in told and "older files have been removed" in told
         assert any("rotate_max_files is 2" in one["payload"].get("note", "") for one in lines(agent))
