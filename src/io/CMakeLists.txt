@@ -12,6 +12,8 @@ find_program(NL_GRPC_CPP_PLUGIN grpc_cpp_plugin REQUIRED)
 # Valid input can trip the debug assertions of Beast's parser, which Boost disables only with NDEBUG. An example is a chunked body that arrives
 # as "0\r\n" and then one more byte.
 add_compile_definitions(BOOST_DISABLE_ASSERTS)
+# Debian's Abseil includes <ciso646>, which has a #warning.
+add_compile_options(-Wno-cpp)
 
 # The protobuf and gRPC code of proto/; its headers are included in io/grpc and io/internal only.
 set(generated ${CMAKE_CURRENT_BINARY_DIR}/proto)

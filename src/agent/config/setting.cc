@@ -17,9 +17,11 @@ constexpr InnerBlocks inner_blocks(const Box<T>* /*type*/) {
     return {
         SettingsOf<T>::kSettings,
         [](const void* field) {
-            const T* block = static_cast<const Box<T>*>(field)->get();
-            return block == nullptr ? std::vector<InnerBlock>()
-                                    : std::vector<InnerBlock>{{"", block}};
+            std::vector<InnerBlock> out;
+            if (const T* block = static_cast<const Box<T>*>(field)->get()) {
+                out.push_back({"", block});
+            }
+            return out;
         },
         [](void* field, const std::string&) -> void* {
             return &static_cast<Box<T>*>(field)->ensure();
