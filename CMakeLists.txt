@@ -1,16 +1,29 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(nomad_lite VERSION 0.7.0 LANGUAGES CXX C)
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+# The project has no C++ modules, and scanning for them would preprocess every file a second time.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
 set(NL_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize= takes them; empty for none")
 option(NL_PURE_ONLY "Build only the modules that need no third-party runtime (the check tree)" OFF)
 option(NL_UNITY "Compile the files of a module in groups: half the time for everything, some more for one changed file" ON)
-# CI builds with GCC 12. A warning that only a newer compiler gives must not stop a user's build.
+# Debian's GCC 12 remains the cross compiler for the other architecture's release (cmake/static-toolchain.cmake).
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16 AND NOT CMAKE_CROSSCOMPILING)
+  message(FATAL_ERROR "The build needs GCC 16, but ${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_VERSION}. Run tools/check_toolchain, and remove ${CMAKE_BINARY_DIR}.")
+endif()
+# Clang would take the standard library of Debian's older GCC.
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+  execute_process(COMMAND g++ -print-libgcc-file-name OUTPUT_VARIABLE nl_libgcc COMMAND_ERROR_IS_FATAL ANY)
+  cmake_path(GET nl_libgcc PARENT_PATH nl_gcc)
+  add_compile_options(--gcc-install-dir=${nl_gcc})
+  add_link_options(--gcc-install-dir=${nl_gcc})
+endif()
+# CI builds with GCC 16. A warning that only a newer compiler gives must not stop a user's build.
 set(nl_ci_compiler OFF)
-if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
+if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 17)
   set(nl_ci_compiler ON)
 endif()
 option(NL_WERROR "Treat warnings as errors" ${nl_ci_compiler})
@@ -37,7 +50,7 @@ if(NL_CCACHE)
 endif()
 find_program(NL_MOLD mold)
 if(NL_MOLD)
-  add_link_options(-fuse-ld=mold)
+  set(CMAKE_LINKER_TYPE MOLD)
 endif()
 
 # A group of files takes GCC up to 1.5 GB. More compilers than cores would only take more memory.
@@ -58,6 +71,8 @@ if(NOT NL_SANITIZE)
   add_compile_definitions($<$<CONFIG:Release>:_FORTIFY_SOURCE=2>)
 endif()
 add_compile_definitions(_GLIBCXX_ASSERTIONS)
+# A libstdc++ that was configured for an old glibc, as conda-forge's is, times its waits by the wall clock. Setting the clock back would prolong them.
+add_compile_definitions(_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1 _GLIBCXX_USE_PTHREAD_MUTEX_CLOCKLOCK=1 _GLIBCXX_USE_PTHREAD_RWLOCK_CLOCKLOCK=1)
 add_link_options(LINKER:-z,relro,-z,now LINKER:--build-id)
 # Unlike Debian's GCC, Clang lists every library. The loader searches them in turn for each symbol, which makes every start a half longer.
 add_link_options($<$<CONFIG:Fast>:LINKER:--as-needed>)

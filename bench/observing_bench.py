@@ -22,7 +22,6 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable
-from typing import TypeVar
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "tests", "e2e"))
@@ -38,7 +37,6 @@ args = parser.parse_args()
 JOBS = 10
 SCRAPE_EVERY = 15
 LINE = "127.0.0.1 - GET /index.html 200 5123 a line of a task, as long as lines of logs are\n"
-T = TypeVar("T")
 
 
 class Taker(http.server.BaseHTTPRequestHandler):
@@ -78,7 +76,7 @@ def call(address: str, path: str, body: object = None) -> bytes:
         return bytes(answer.read())
 
 
-def wait_for(look: Callable[[], T], seconds: float = 600) -> T:
+def wait_for[T](look: Callable[[], T], seconds: float = 600) -> T:
     last = time.monotonic() + seconds
     while time.monotonic() < last:
         with contextlib.suppress(OSError, ValueError, urllib.error.URLError):

@@ -1,19 +1,19 @@
-# Tests of the whole: real processes on loopback, and the rules of the build. Python comes from Debian (tools/setup test).
-set(NL_PYTHON /usr/bin/python3)
-if(NOT EXISTS ${NL_PYTHON})
-  set(NL_PYTHON python3)
-endif()
+# Tests of the whole: real processes on loopback, and the rules of the build.
 
 # The program of the end-to-end tests; .ci/run names the static one, which is what users get.
 set(NL_TESTED_PROGRAM ${CMAKE_BINARY_DIR}/bin/nomad-lite CACHE FILEPATH "The program that end-to-end tests run")
 
-foreach(name include_order testing_map config_keys job_settings doc_paths retry_rules long_tests cli_fields message_searches)
-  add_test(NAME build/${name} COMMAND ${NL_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/build/${name}_test.py)
+foreach(name include_order testing_map config_keys job_settings doc_paths retry_rules long_tests cli_fields message_searches toolchain)
+  add_test(NAME build/${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/build/${name}_test.py)
   set_tests_properties(build/${name} PROPERTIES LABELS build TIMEOUT 60)
 endforeach()
 
+# Without this function, timed waits follow the wall clock. The top CMakeLists.txt makes the standard library use it.
+add_test(NAME build/steady_waits COMMAND nm --dynamic --undefined-only $<TARGET_FILE:nomad-lite>)
+set_tests_properties(build/steady_waits PROPERTIES LABELS build PASS_REGULAR_EXPRESSION pthread_cond_clockwait)
+
 # Clients from PyPI live in a virtual environment of the build folder, made once.
-add_test(NAME e2e/venv COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/e2e/make_venv ${CMAKE_BINARY_DIR}/venv)
+add_test(NAME e2e/venv COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/e2e/make_venv ${CMAKE_BINARY_DIR}/venv ${Python3_EXECUTABLE})
 set_tests_properties(e2e/venv PROPERTIES LABELS e2e FIXTURES_SETUP venv TIMEOUT 300)
 
 file(GLOB e2e CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/e2e/*/test_*.py)

@@ -13,7 +13,7 @@ You may modify them and link the binary again.
 debian/            The Debian source packages of the versions that are linked. They include the license texts.
 nomad-lite.tar.gz  The source code of this release, under the Apache License 2.0.
 
-To relink on Debian 12 (use arm64 instead of amd64 on ARM):
+To relink on Debian 12, with the toolchain that README.md names (use arm64 instead of amd64 on ARM):
 1. Unpack a library with `dpkg-source -x debian/NAME.dsc`, modify it, and build it with `dpkg-buildpackage -b`.
 2. Unpack nomad-lite.tar.gz. In its directory, run `tools/setup release` and `tools/static_libraries.py amd64`.
 3. Replace the library's .a file under build/static/amd64/root/usr/lib with yours.

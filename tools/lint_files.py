@@ -105,13 +105,15 @@ def run(title: str, command: list[str | Path]) -> bool:
 def module_flags() -> dict[str, list[str]]:
     """Compiler flags by target, as src/api/CMakeFiles/nl_api.dir."""
     flags: dict[str, list[str]] = {}
+    # clang-tidy would take the standard library of Debian's older GCC.
+    gcc = Path(lines_of("g++", "-print-libgcc-file-name")[0]).parent
     for entry in json.loads((BUILD / "compile_commands.json").read_text()):
         # clang-tidy needs the compiler's warnings, and cannot read another version's precompiled headers.
         arguments = shlex.split(re.sub(r" -Xclang \S+| -w(?= )| -x c\+\+-header", "", entry["command"]))
         compiler = next(i for i, word in enumerate(arguments) if "++" in word)
         output = arguments.index("-o")
         target = arguments[output + 1].split(".dir/")[0] + ".dir"
-        flags.setdefault(target, arguments[compiler + 1 : output])
+        flags.setdefault(target, [*arguments[compiler + 1 : output], f"--gcc-install-dir={gcc}"])
     return flags
 
 

@@ -2,8 +2,6 @@
 
 Its only neighbor is this process's machine, in a network namespace that has no other link.
 """
-from __future__ import annotations
-
 import glob
 import os
 import shutil

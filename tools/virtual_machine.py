@@ -1,6 +1,4 @@
 """Runs a virtual machine with Debian's cloud kernel, for kernel and systemd tests. Its root is in memory, or on a disk that survives reboots."""
-from __future__ import annotations
-
 import glob
 import os
 import re

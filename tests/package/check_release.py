@@ -77,7 +77,11 @@ def check_files(folder):
             with tarfile.open(fileobj=image.extractfile(layer)) as files:
                 assert files.extractfile("usr/bin/nomad-lite").read() == program
         assert "libssl-dev" in (folder / f"nomad-lite-linux-{name}.components.txt").read_text()
-        assert "nl::io::record_crashes" in run("nm", "--demangle", f"{folder}/nomad-lite-linux-{name}.symbols")
+        symbols = run("nm", "--demangle", f"{folder}/nomad-lite-linux-{name}.symbols")
+        assert "nl::io::record_crashes" in symbols
+        # The standard library may refer to these weakly, which links without an error and leaves them null.
+        for function in ("__cxa_thread_atexit_impl", "pthread_cond_destroy", "pthread_detach", "pthread_join", "pthread_once"):
+            assert f" {function}\n" in symbols, f"{name} lacks {function}"
         assert b"_ZN2nl2io14record_crashes" not in program
         print(f"{name}: deb, rpm and image hold the same program")
 

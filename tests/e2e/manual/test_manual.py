@@ -252,7 +252,7 @@ RUNS = {
         # ./run installs packages and starts the agent, but does not build.
         "before": f"""mkdir dpkg; mount --bind /var/lib/dpkg dpkg; export DPKG_ADMINDIR=$PWD/dpkg
 {MACHINE}
-mkdir -p build/fast/bin build/node tools; touch build/node/installed
+mkdir -p build/fast/bin tools; ln -s /bin/true tools/check_toolchain
 ln -s {BINARY} build/fast/bin/nomad-lite; ln -s {ROOT}/run {ROOT}/examples .; cp {ROOT}/tools/setup tools; ln -s /bin/true tools/cmake
 . {E2E}/manual/minimal_debian.sh
 exec 8< <(PATH=$PWD/tools:$PATH exec ./run)

@@ -1,7 +1,5 @@
 """Generates mostly valid jobs for random_user.py. Few names are used, so that they collide, and edge values come from the schema."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -9,8 +9,6 @@ fault; FOLDER/fault-N keeps the logs, the requests and, with gdb, the stack. A s
 FOLDER/answers.txt counts the kinds of 5xx answers, of which Nomad's API has many. The last line is the verdict.
 """
 
-from __future__ import annotations
-
 import argparse
 import copy
 import json

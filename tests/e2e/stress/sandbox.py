@@ -1,7 +1,5 @@
 """Helpers for soak.py and random_user.py: private namespaces, agents and a small HTTP client."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

@@ -7,8 +7,6 @@ and a restart. At the end it checks that no server keeps an old state snapshot, 
 what grew. `--only` repeats some operations alone, to find which one leaks. The last line is the verdict.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import contextlib

@@ -75,7 +75,7 @@ class Fault:
     before: object = None
     kind: str = "job"
     # The fault that this one turns into over time. A slow machine may observe only that one.
-    later: "Fault | None" = None
+    later: Fault | None = None
 
 
 class Drill:
