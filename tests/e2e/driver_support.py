@@ -3,6 +3,7 @@
 The contract (start, output, exit code, signal, stop, statistics, exec, restart of the agent, clean-up) is checked against the real engine.
 """
 import base64
+import ctypes
 import gzip
 import hashlib
 import http.client
@@ -17,7 +18,6 @@ import stat
 import subprocess
 import tarfile
 import urllib.request
-import warnings
 
 from harness import DEADLINE, RAW_EXEC, Agent, ApiError, free_port, until
 
@@ -424,11 +424,10 @@ class ImageRegistry:
         self.headers = {}
         auth = ""
         if login:
-            with warnings.catch_warnings():
-                warnings.simplefilter("ignore", DeprecationWarning)
-                import crypt
+            crypt = ctypes.CDLL("libcrypt.so.1").crypt
+            crypt.restype = ctypes.c_char_p
             with open(folder + "/htpasswd", "w", encoding="utf-8") as f:
-                f.write(f"{login[0]}:{crypt.crypt(login[1], '$2y$05$' + 'abcdefghijklmnopqrstuu')}\n")
+                f.write(f"{login[0]}:{crypt(login[1].encode(), b'$2y$05$abcdefghijklmnopqrstuu').decode()}\n")
             auth = f"auth:\n  htpasswd:\n    realm: test\n    path: {folder}/htpasswd\n"
             self.headers["Authorization"] = "Basic " + base64.b64encode(":".join(login).encode()).decode()
         with open(folder + "/registry.yml", "w", encoding="utf-8") as f:

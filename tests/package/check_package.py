@@ -153,7 +153,9 @@ def older(program, folder):
     (tree / "etc/nomad.d").mkdir(parents=True)
     (folder / "debian").mkdir()
     (folder / "debian/control").touch()
-    depends = re.search(r"^shlibs:Depends=(.*)$", run("env", "-C", str(folder), "dpkg-shlibdeps", "-O", "older/usr/bin/nomad-lite"), re.M)[1]
+    # The machine's loader may prefer the libraries of a newer compiler, which belong to no package.
+    found = run("env", "-C", str(folder), "dpkg-shlibdeps", f"-l/usr/lib/{os.uname().machine}-linux-gnu", "-O", "older/usr/bin/nomad-lite")
+    depends = re.search(r"^shlibs:Depends=(.*)$", found, re.M)[1]
     (tree / "DEBIAN/control").write_text(f"Package: nomad-lite\nVersion: 0.0.1\nArchitecture: {run('dpkg', '--print-architecture').strip()}\n"
                                          f"Maintainer: nobody <nobody@localhost>\nDepends: {depends}\nDescription: as it was released\n")
     run("dpkg-deb", "-Znone", "--build", str(tree), str(folder / "older.deb"))

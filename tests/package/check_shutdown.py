@@ -4,7 +4,6 @@
 usage: sudo check_shutdown.py STATIC_PROGRAM [ROUNDS]
 """
 import contextlib
-import os
 import select
 import shutil
 import sys
@@ -14,8 +13,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import container
-from check_package import run
+from check_package import ROOT, run
 from check_systemd import UNIT, make_bootable
+
+sys.path.insert(0, str(ROOT / "tools"))
+import pidfd  # noqa: E402
 
 SECONDS_MAX = 5
 CHECK = r"""#!/bin/bash
@@ -37,7 +39,7 @@ def end_of_tasks():
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             if "nomad-lite-container." in (process / "cgroup").read_text() and b"NOMAD_TASK_NAME=" in (process / "environ").read_bytes():
-                with open(os.pidfd_open(int(process.name)), "rb", buffering=0) as task:
+                with open(pidfd.open_process(int(process.name)), "rb", buffering=0) as task:
                     select.select([task], [], [])
     return time.monotonic()
 

@@ -11,7 +11,8 @@ add_programs() {
   add_libraries_of "$@"
 }
 add_libraries_of() {
-  for file in $(ldd "$@" | grep -oE '\s/[^ :]+' | xargs realpath -s | sort -u); do install -D "$file" "./$file"; done
+  # The machine's loader may prefer the libraries of a newer compiler, in a directory that the image's loader does not search.
+  for file in $(LD_LIBRARY_PATH=/lib/$(uname -m)-linux-gnu ldd "$@" | grep -oE '\s/[^ :]+' | xargs realpath -s | sort -u); do install -D "$file" "./$file"; done
 }
 add_user() { # NAME ID HOME
   echo "$1:x:$2:$2::$3:/bin/sh" >> etc/passwd

@@ -43,7 +43,7 @@ import pathlib, shutil, subprocess, sys
 print(*(file for module in list(sys.modules.values()) if (file := getattr(module, "__file__", None) or "").startswith("/usr/")), sep="\\n")')
 programs="/usr/bin/python3 $(grep '\\.so$' <<< "$modules")"
 cp -rL --parents /usr/bin/python3 /usr/lib/python3/dist-packages/{{grpc,google}} $(grep -vE 'dist-packages/(grpc|google)/' <<< "$modules") \\
-  $(ldd $programs | grep -o '\\s/\\S*' | sort -u) image
+  $(LD_LIBRARY_PATH=/lib/$(uname -m)-linux-gnu ldd $programs | grep -o '\\s/\\S*' | sort -u) image
 tar -C image -c . | docker import -c 'ENV PATH=/bin:/usr/bin' -c 'ENTRYPOINT ["/bin/entry"]' - {NFS_IMAGE}
 # A plugin's mounts propagate only under a shared mount. systemd makes the root shared.
 mount --make-rshared /

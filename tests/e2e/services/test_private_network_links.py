@@ -1,22 +1,23 @@
 """The private network on difficult networks, and when it is enabled, disabled or damaged."""
-import ctypes
 import os
 import socket
+import sys
 import time
 from pathlib import Path
 
 import netns
-from harness import BINARY, DEADLINE, earlier_release, stop_leftovers, until
+from harness import BINARY, DEADLINE, ROOT, earlier_release, stop_leftovers, until
 from private_network import CHECK, Site, long_test, say, within
 
-PIDFD_GETFD = 438
+sys.path.append(f"{ROOT}/tools")
+import pidfd  # noqa: E402
 
 
 def inherited_file(pid, path):
     """Shares a process's open file and its lock, as each of its children does between fork and exec."""
     (number,) = [int(link.name) for link in Path(f"/proc/{pid}/fd").iterdir() if os.path.realpath(link) == path]
-    with open(os.pidfd_open(pid), "rb") as process:
-        return open(ctypes.CDLL(None).syscall(PIDFD_GETFD, process.fileno(), number, 0), "rb")
+    with open(pidfd.open_process(pid), "rb") as process:
+        return open(pidfd.duplicate(process.fileno(), number), "rb")
 
 
 def test_an_existing_cluster_enables_and_disables_it():

@@ -16,7 +16,7 @@ from releases import server_config
 def cluster():
     with Cluster() as cluster:
         with tarfile.open(os.path.join(E2E, "..", "releases", "damaged", "duplicate_ids.tar.xz")) as archive:
-            archive.extractall(cluster.folder)
+            archive.extractall(cluster.folder, filter="fully_trusted")
         with open(os.path.join(cluster.folder, "answers.json"), encoding="utf-8") as f:
             cluster.told = json.load(f)
         yield cluster

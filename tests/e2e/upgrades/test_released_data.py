@@ -47,7 +47,7 @@ def release(request):
         shutil.rmtree(FOLDER, ignore_errors=True)
         cluster.folder = FOLDER
         with tarfile.open(os.path.join(RELEASES, request.param)) as archive:
-            archive.extractall(FOLDER)
+            archive.extractall(FOLDER, filter="fully_trusted")
         with open(os.path.join(FOLDER, "answers.json"), encoding="utf-8") as f:
             cluster.told = json.load(f)
         yield cluster
