@@ -5,6 +5,7 @@
 #include <netinet/in.h>
 #include <sys/statvfs.h>
 #include <sys/utsname.h>
+#include <unistd.h>
 
 #include <fmt/format.h>
 
@@ -12,8 +13,6 @@
 #include <array>
 #include <fstream>
 #include <sstream>
-
-extern char** environ;  // NOLINT(readability-redundant-declaration)
 
 namespace nl::agent {
 namespace {

@@ -3,10 +3,10 @@
 #include "agent/config/value_options.h"
 #include "drivers/driver_setup.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <string_view>
-
-extern char** environ;  // NOLINT(readability-redundant-declaration)
 
 namespace nl::agent {
 
