@@ -1,6 +1,6 @@
 """Lists a binary's public interfaces, one per line: commands with their flags, routes with their parameters, and API fields.
 
-usage: NOMAD_LITE=<the release's binary> python3 tests/e2e/interfaces.py > tests/releases/NAME.interfaces.txt
+usage: NOMAD_LITE=<the release's binary> python3 tests/e2e/interfaces.py > tests/releases/interfaces.txt
 """
 import re
 import subprocess

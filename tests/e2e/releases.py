@@ -1,5 +1,10 @@
-"""Code shared by tests/releases/make_data.py, which writes a release's data, and test_released_data.py, which opens it."""
-from harness import RAW_EXEC
+"""Names the last release, and has the code that tests/releases/make_data.py shares with test_released_data.py, which opens its data."""
+import pytest
+from harness import RAW_EXEC, earlier_release
+
+# The only release whose agents can share a cluster with today's.
+LAST_RELEASE = earlier_release("e27db63")
+needs_last_release = pytest.mark.skipif(not LAST_RELEASE, reason="NL_OLD_BINARY does not name the last release")
 
 # A node's state contains absolute task paths, so it must be opened where it was written.
 FOLDER = "/tmp/nomad-lite-e2e-released"

@@ -11,12 +11,10 @@ RELEASES = os.path.join(E2E, "..", "releases")
 
 def test_commands_routes_and_fields():
     now = interfaces()
-    recorded = sorted(glob.glob(f"{RELEASES}/*.interfaces.txt"))
-    assert recorded
-    for path in recorded:
-        was = read(path)
-        assert len(was) > 500
-        assert {name: missing for name, parts in was.items() if (missing := parts - now[name] if name in now else "all of it")} == {}
+    # The last release has everything that the earlier ones had.
+    was = read(f"{RELEASES}/interfaces.txt")
+    assert len(was) > 500
+    assert {name: missing for name, parts in was.items() if (missing := parts - now[name] if name in now else "all of it")} == {}
 
 
 def test_configuration_keys():
