@@ -8,14 +8,8 @@ std::uint64_t highest_feature_level() {
     return state::kFeatureLevel;
 }
 
-FeatureLevels feature_levels() {
-    return {
-        .item_records = state::kItemRecordsLevel,
-        .spares = state::kSparesLevel,
-        .submitter_jobs = state::kSubmitterJobsLevel,
-        .silent_programs = state::kLevelOfSilentPrograms,
-        .array_repairs = state::kArrayRepairsLevel
-    };
+std::uint64_t lowest_feature_level() {
+    return state::kFloorLevel;
 }
 
 }  // namespace nl::agent

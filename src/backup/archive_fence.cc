@@ -51,9 +51,6 @@ std::unexpected<Error> ArchiveTakeover::refusal() const {
 }
 
 void ArchiveTakeover::write_fence() {
-    if (!can_fence()) {
-        return;
-    }
     const auto written = store_.write_fence(old_.id, {static_cast<std::int64_t>(position_)});
     is_fenced_ = is_fenced_ || written;
     if (!written) {
@@ -70,17 +67,17 @@ Result<void> ArchiveTakeover::begin() {
     if (!is_silent && !session_.permit.order.force) {
         return refusal();
     }
-    if (!is_silent && can_fence()) {
+    if (!is_silent) {
         session_.host.line("The old database is still running, so it is being stopped.");
         write_fence();
     }
-    for (int round = 0; !is_silent && can_fence() && round < kFencedRoundsMax; ++round) {
+    for (int round = 0; !is_silent && round < kFencedRoundsMax; ++round) {
         NL_TRY(is_silent, await_silence());
     }
     if (!is_silent) {
         session_.host.line(
-            "Warning: the old database has not stopped, so switch its machine off.{}",
-            can_fence() ? " `volume status` will report what it commits." : ""
+            "Warning: the old database has not stopped, so switch its machine off. `volume status` "
+            "will report what it commits."
         );
     }
     position_ = old_.segment(old_.last).position() +

@@ -28,8 +28,6 @@ private:
     Result<bool> refresh();
     /// Returns false as soon as the archive changes.
     Result<bool> await_silence();
-    /// A fence is a new record, so it waits for the feature level.
-    bool can_fence() const { return session_.permit.streams; }
     void write_fence();
     std::unexpected<Error> refusal() const;
 

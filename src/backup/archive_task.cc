@@ -278,7 +278,7 @@ private:
 
     void audit(const WalUploader::State& state) {
         // What another directory lacks says nothing about the store.
-        const bool audits = session_.permit.streams && state.store.wrong_path.empty();
+        const bool audits = state.store.wrong_path.empty();
         const auto found = auditor_.poll(audits ? state.progress.archive.id : "");
         if (!found || !session_.check_store(agent::StoreUse::Read)) {
             return;

@@ -32,11 +32,11 @@ std::string backup_command_name(std::string_view which, const std::string& task)
     if (which == "before" || which == "after") {
         return fmt::format("the command `{}` in task \"{}\"", which, task);
     }
-    return which == "base" || which == "stream" ? "pg_basebackup"
-           : which == "login"                   ? "starting the restored database and logging in"
-           : which == "check"                   ? "the check"
-           : which == "load"                    ? "loading dump.sql"
-                                                : "maintaining the replication slot";
+    return which == "stream"  ? "pg_basebackup"
+           : which == "login" ? "starting the restored database and logging in"
+           : which == "check" ? "the check"
+           : which == "load"  ? "loading dump.sql"
+                              : "maintaining the replication slot";
 }
 
 }  // namespace

@@ -24,7 +24,6 @@ namespace {
 constexpr std::int64_t kAlwaysCopiedBytesMax = 256 << 20;
 constexpr Duration kIdleVolumeAge = minutes(10);
 /// The database keeps this much space, and a quarter of its size, while its base backup exists.
-constexpr std::int64_t kBaseBackupReserveBytes = 128 << 20;
 
 class BackupTaskRun {
 public:
@@ -295,9 +294,6 @@ private:
                 "the volume is empty, although it had files at its last backup, which is retained"
             );
         }
-        if (!permit_.streams) {
-            return failure("{}", model::kEmptyVolumeError);
-        }
         report_.was_empty = true;
         return Restic::BackupResult{};
     }
@@ -310,7 +306,7 @@ private:
             .backup = backup,
             .root = root,
             .continues = permit_.continues,
-            .is_extra = permit_.streams && permit_.order.plan.keep == 0,
+            .is_extra = permit_.order.plan.keep == 0,
             .database = database_
         };
     }
@@ -393,63 +389,18 @@ private:
         return *in_place;
     }
 
-    /// Has pg_basebackup write a copy of the volume, and uploads it. Agents below feature level 10
-    /// can restore only this form.
-    Result<Restic::BackupResult> upload_base_backup(
-        Restic& restic, const VolumeDirectory& directory, const PostgresDirectory& data
-    ) {
-        const auto size_of = [](const std::string& path) {
-            return survey_volume(path).value_or(VolumeSurvey{}).disk_bytes;
-        };
-        const auto wal = data.files.subdirectory("pg_wal");
-        const std::int64_t size = size_of(directory.path) - (wal ? size_of(wal->path() + "/.") : 0);
-        const std::int64_t needed = size + size / 4 + kBaseBackupReserveBytes;
-        if (const std::int64_t free = free_disk_bytes(directory.path); free < needed) {
-            return failure(
-                "pg_basebackup needs {} of free space in the volume, which has {}; after `cluster "
-                "upgrade -finalize` it needs none",
-                binary_size(static_cast<std::uint64_t>(needed)),
-                binary_size(static_cast<std::uint64_t>(free))
-            );
-        }
-        // The archive must have begun before the backup does.
-        const ArchiveMarker marker = data.marker(permit_.series);
-        NL_TRY_VOID(
-            session_.run_command("base", permit_.command_task, true, {{"data", data.relative}})
-        );
-        NL_TRY_OR(
-            const ConfinedDirectory copy,
-            data.files.subdirectory(fmt::format("{}/volume", model::kBaseBackupDirectory)),
-            "the running PostgreSQL does not use the data directory in this volume"
-        );
-        NL_TRY(ConfinedDirectory files, copy.subdirectory(data.relative));
-        NL_TRY(const WalSegment start, (PostgresDirectory{std::move(files), ""}.backup_start()));
-        ResticSnapshot labels = labels_of(directory.root, model::kConsistentBackup);
-        labels.backup.archive = permit_.archives && marker.parent.empty() ? marker.id : "";
-        labels.wal_start = start.name();
-        return restic.back_up(copy.path(), labels, parent_for_restic());
-    }
-
     Result<Restic::BackupResult> back_up_database(
         Restic& restic, const VolumeDirectory& directory, const PostgresDirectory& data
     ) {
+        // An interrupted backup may have left its work directory.
         static_cast<void>(data.files.remove(model::kBaseBackupDirectory));
-        if (permit_.streams) {
-            return stream_base_backup(
-                session_,
-                restic,
-                directory.path,
-                data,
-                labels_of(directory.root, model::kConsistentBackup)
-            );
-        }
-        auto made = upload_base_backup(restic, directory, data);
-        // If the command was cut off, pg_basebackup may still be running. Without its directory it
-        // would kill its child, which a server that is process 1 takes for a crash.
-        if (made || (made.error().code != ErrorCode::Unavailable && !is_backup_stopped())) {
-            static_cast<void>(data.files.remove(model::kBaseBackupDirectory));
-        }
-        return made;
+        return stream_base_backup(
+            session_,
+            restic,
+            directory.path,
+            data,
+            labels_of(directory.root, model::kConsistentBackup)
+        );
     }
 
     /// Removes expired backups, and the WAL that only they needed.

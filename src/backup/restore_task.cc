@@ -159,9 +159,6 @@ private:
 
     /// A lack of room says nothing about the backup, so it fails only a test that a user waits for.
     Result<void> skip_test(const std::string& reason) {
-        if (!permit_.streams) {
-            return failure("{}", reason);
-        }
         session_.report.warning = reason;
         if (order_.is_manual) {
             return failure("the test could not run: {}", reason);
@@ -384,9 +381,6 @@ private:
     }
 
     std::string reason_not_to_verify(const std::string& into) const {
-        if (!permit_.streams) {
-            return "that needs `nomad-lite cluster upgrade -finalize`";
-        }
         if (permit_.helper_task.empty()) {
             return permit_.no_helper_reason.empty() ? "no job declares a database in the volume"
                                                     : permit_.no_helper_reason;

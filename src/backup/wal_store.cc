@@ -47,7 +47,7 @@ Result<WalStore> WalStore::open(
     io::S3OnWait on_wait
 ) {
     if (permit.wal_directory.empty() || permit.keys.empty()) {
-        return fail(ErrorCode::Unimplemented, "the servers are too old for WAL archives");
+        return fail(ErrorCode::InvalidArgument, "the task's permit names no WAL archive");
     }
     NL_TRY(
         auto objects,

@@ -185,26 +185,6 @@ Result<void> SystemService::remove_tasks_unit() const {
     return machine_->remove(kLocalTasksUnit);
 }
 
-Result<void> SystemService::remove_unsupported_tasks_unit() const {
-    if (!machine_->has(kLocalTasksUnit)) {
-        return {};
-    }
-    const auto tried = drivers::run_program(
-        {machine_->program(), kStopTasksCommand, "-check"}, seconds(30), "", {}, true
-    );
-    if (tried && tried->exit_code == 0) {
-        return {};
-    }
-    NL_TRY_VOID(remove_tasks_unit());
-    // The agent's unit would log an error for it at each start.
-    if (const auto unit = io::read_file(machine_->at(kLocalUnit))) {
-        std::vector<std::string_view> lines = strings::split(*unit, "\n");
-        std::erase_if(lines, [](std::string_view line) { return line.contains(kTasksUnitName); });
-        NL_TRY_VOID(machine_->put(kLocalUnit, fmt::format("{}", fmt::join(lines, "\n"))));
-    }
-    return has_manager() ? machine_->run({"systemctl", "daemon-reload"}) : Result<void>();
-}
-
 Result<void> SystemService::uninstall() const {
     const Machine& machine = *machine_;
     NL_TRY_VOID(remove_tasks_unit());

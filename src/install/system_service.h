@@ -39,9 +39,6 @@ public:
     Result<void> stop() const;
     /// Removes the service's files, except those owned by a package. Call stop() first.
     Result<void> uninstall() const;
-    /// Removes the unit that stops the tasks at a shutdown, if an earlier program without that
-    /// command has been put back.
-    Result<void> remove_unsupported_tasks_unit() const;
 
 private:
     Result<bool> install_unit(const std::string& user) const;

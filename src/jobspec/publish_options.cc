@@ -184,13 +184,6 @@ bool has_publish_options(const model::TaskGroup& group) {
     });
 }
 
-bool has_forwarding_options(const model::TaskGroup& group) {
-    return std::ranges::any_of(publish_blocks(group), [](const model::ServicePublish* block) {
-        return block->buffer_requests.has_value() || block->rewrite_redirects.has_value() ||
-               block->allow_preflight;
-    });
-}
-
 Result<routing::Options> publish_options(const model::ServicePublish& publish) {
     routing::Options out{
         .compress = publish.compress,

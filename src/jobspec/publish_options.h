@@ -20,9 +20,6 @@ std::vector<const model::ServicePublish*> publish_blocks(const model::TaskGroup&
 /// Returns true if any block sets more than its hosts, path or port.
 bool has_publish_options(const model::TaskGroup& group);
 
-/// Returns true if any block sets buffer_requests, rewrite_redirects or allow_preflight.
-bool has_forwarding_options(const model::TaskGroup& group);
-
 /// Validates a `publish` block and converts it to load balancer options. Errors: InvalidArgument.
 /// The message names the option, and never contains a password.
 Result<routing::Options> publish_options(const model::ServicePublish& publish);

@@ -23,7 +23,6 @@ constexpr auto kRemoteReasons = std::to_array<RemoteReason>({
     {ErrorReason::JobMissing, "job-missing", "Job must be specified"},
     {ErrorReason::VariableLocked, "variable-locked", "attempting to modify locked variable"},
     {ErrorReason::ClonedNode, "cloned-node", "this machine is a copy of a running node"},
-    {ErrorReason::FailureLimitUnknown, "failure-limit-unknown", "nomad_lite_max_failures"},
     {ErrorReason::NoBackupStore, "no-backup-store", "no backup store"},
     {ErrorReason::OutputsUnreachable,
      "outputs-unreachable",

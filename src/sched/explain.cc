@@ -648,7 +648,7 @@ private:
                     // That is said already.
                     return std::nullopt;
                 }
-                NodeUse use(node, gives_item_cores(snapshot_, node));
+                NodeUse use(node, gives_item_cores(node));
                 for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
                     if (alloc.holds_resources() && !would_go(alloc) &&
                         alloc.own_resources() != nullptr) {

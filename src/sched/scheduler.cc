@@ -13,7 +13,6 @@
 #include "sched/reconcile/reconcile.h"
 #include "sched/system.h"
 #include "sched/turn.h"
-#include "state/features.h"
 #include "state/queries/items.h"
 #include "state/queries/job_allocs.h"
 #include "state/queries/region_jobs.h"
@@ -180,12 +179,7 @@ CountPass run_count_pass(
         return steps.find(version, group);
     };
     const bool is_gang = placing && job->gang;
-    const auto reconcile_job = [&](const ReconcileInput& input) {
-        // During an upgrade, older nodes would start a gang's next attempt without its delay.
-        return is_gang ? reconcile_gang(input, state::has_replacement_owners(in.snapshot))
-                       : reconcile(input);
-    };
-    const Changes changes = reconcile_job(
+    const Changes changes = (is_gang ? reconcile_gang : reconcile)(
         {.job = job.get(),
          .allocs = allocs,
          .deployment = deployment,

@@ -9,7 +9,6 @@
 #include "state/commands/node.h"
 #include "state/commands/records.h"
 #include "state/commands/run.h"
-#include "state/features.h"
 #include "state/queries/instances.h"
 #include "state/queries/job_switches.h"
 #include "state/queries/region_jobs.h"
@@ -285,7 +284,6 @@ public:
           snapshot_(snapshot),
           wall_(wall),
           force_(force),
-          may_expect_(state::has_command_preconditions(snapshot)),
           retention_(snapshot, wall, force) {}
 
     std::vector<state::Command> run() {
@@ -294,7 +292,9 @@ public:
         collect_jobs();
         collect_runs();
         collect_deployments();
-        collect_nodes();
+        if (!options_.keeps_nodes) {
+            collect_nodes();
+        }
         collect_tokens();
         return std::move(commands_);
     }
@@ -397,9 +397,7 @@ private:
                 clean &= going_allocs_.contains(alloc.id());
             }
             if (clean) {
-                jobs.jobs.push_back(
-                    {job.namespace_, job.id, may_expect_ ? job.job_modify_index : Index(0)}
-                );
+                jobs.jobs.push_back({job.namespace_, job.id, job.job_modify_index});
             }
         }
         if (!jobs.jobs.empty()) {
@@ -439,7 +437,7 @@ private:
 
     void collect_nodes() {
         state::commands::NodeDeregister nodes;
-        nodes.only_down = may_expect_;
+        nodes.only_down = true;
         for (const model::Node& node : snapshot_.nodes()) {
             if (nodes.nodes.size() >= options_.max_per_command) {
                 break;
@@ -497,7 +495,6 @@ private:
     WallTime wall_;
     bool force_;
     /// Between this look and the log a job may be registered again, and a node come back.
-    bool may_expect_;
     Retention retention_;
     std::set<Uuid> going_evals_;
     std::set<Uuid> going_allocs_;

@@ -450,7 +450,6 @@ TEST(Leader, ADrainDoesNotCountOnWhatIsNotFoundHealthyYet) {
 TEST(Leader, ADrainWaitsForWhatNodesFindHealthyWhateverTheClockSays) {
     Cluster cluster;
     cluster.lead();
-    ASSERT_TRUE(cluster.command(state::commands::ClusterMetaSet{.feature_level = 5}));
     add_nodes(cluster, 1);
     model::Job job = service("web", 3);
     job.task_groups[0].migrate = model::MigrateStrategy{

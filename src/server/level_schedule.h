@@ -23,6 +23,14 @@ struct LevelSchedule {
         last_upgrade = std::max(last_upgrade, upgrade_time);
     }
     WallTime due() const { return last_upgrade + kRollbackPeriod; }
+    /// Returns the level that a cluster at `current` should have. The floor does not wait, because
+    /// the last release supports it.
+    std::uint64_t next_level(std::uint64_t current, bool is_due) const {
+        if (supported < state::kFloorLevel) {
+            return current;
+        }
+        return std::max(current, is_due ? supported : state::kFloorLevel);
+    }
 };
 
 }  // namespace nl::server

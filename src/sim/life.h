@@ -120,12 +120,6 @@ public:
             };
         }
         cluster.lead();
-        if (faults.full_nodes) {
-            // Half of the seeds run as during an upgrade, unless their scenario sets the level.
-            static_cast<void>(cluster.command(
-                state::commands::ClusterMetaSet{.feature_level = seed % 2 == 0 ? state::kFeatureLevel : 9}
-            ));
-        }
         if (nodes == Nodes::Elsewhere) {
             return;
         }

@@ -11,11 +11,9 @@ namespace {
 TEST(Features, AClusterBeginsWithTheFirstReleaseAndNeverGoesBack) {
     testing::World w;
     EXPECT_EQ(feature_level(w.store.snapshot()), 1U);
-    EXPECT_FALSE(has_command_preconditions(w.store.snapshot()));
     commands::ClusterMetaSet command;
     command.feature_level = 2;
     ASSERT_TRUE(w.apply(command).result);
-    EXPECT_TRUE(has_command_preconditions(w.store.snapshot()));
     command.feature_level = 1;
     ASSERT_TRUE(w.apply(command).result);
     EXPECT_EQ(feature_level(w.store.snapshot()), 2U);

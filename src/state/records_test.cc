@@ -2,8 +2,8 @@
 
 #include "state/commands/records.h"
 
+#include "state/apply/applied_level.h"
 #include "state/commands/quota.h"
-#include "state/features.h"
 #include "state/queries/quota_storage.h"
 #include "state/testing/world.h"
 

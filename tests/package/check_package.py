@@ -234,7 +234,8 @@ def check_upgrade(root, systemd):
         assert not systemd.runs() and tasks(root) == mine and (root / "var/lib/nomad-lite/server").is_dir()
         assert not list(root.glob("usr/local/bin/nomad*")) and not list(root.glob("etc/systemd/system/**/nomad*"))
 
-    goes_on_under("/usr/bin/nomad-lite", "dpkg", "-i", "/tmp/new.deb")
+    # That release is too old for a rolling upgrade.
+    goes_on_under("/usr/bin/nomad-lite", "sh", "-ec", "systemctl stop nomad-lite; dpkg -i /tmp/new.deb; systemctl start nomad-lite")
     assert (root / "etc/nomad.d/nomad.hcl").read_text() == (EARLIER / "nomad.hcl").read_text() and not (root / "var/lib/nomad-lite/cluster").exists()
     backs_out()
     # Use a downloaded binary alongside the package, then switch back to the package.

@@ -1,5 +1,6 @@
 #include "agent/consensus/consensus.h"
 
+#include "agent/consensus/level_floor.h"
 #include "agent/consensus/recovery.h"
 #include "io/clock.h"
 #include "io/entropy.h"
@@ -138,6 +139,15 @@ void Consensus::propose(Bytes command, bool patient, Done done) {
 void Consensus::propose_internal(const state::Command& command, Done done) {
     if (!running_) {
         done(no_leader());
+        return;
+    }
+    if (auto allowed = check_level_floor(applier_->snapshot());
+        !allowed && command.type != state::CommandType::ClusterMetaSet) {
+        // Callers may hold a lock that their callback takes.
+        parts_.leader_loop.must_post([error = std::move(allowed.error()),
+                                      callback = std::move(done)] {
+            callback(std::unexpected(error));
+        });
         return;
     }
     Bytes bytes = encode(command);

@@ -1,5 +1,6 @@
 #include "agent/consensus/proposals.h"
 
+#include "agent/consensus/level_floor.h"
 #include "agent/consensus/restore_entries.h"
 #include "agent/consensus/skip_requests.h"
 #include "io/clock.h"
@@ -48,14 +49,11 @@ bool is_retryable_proposal_error(ErrorCode code) {
 
 /// A committed entry that cannot be applied would stop every server at every start.
 Result<void> check_proposal(BytesView bytes) {
-    // The applier decodes restores and skips itself, and survives a damaged one.
-    if (state_of_single_entry_restore(bytes)) {
-        return {};
-    }
     const auto command = decode<state::Command>(bytes);
     if (!command) {
         return fail(ErrorCode::InvalidArgument, "{}", command.error().message);
     }
+    // The applier decodes restores and skips itself, and survives a damaged one.
     if (command->type == RestoreChunk::kType || command->type == SkipEntry::kType) {
         return {};
     }
@@ -135,7 +133,11 @@ void Proposals::start(const std::shared_ptr<Request>& request) {
         });
     };
     const LeaderAddress leader = parts_.leader();
-    if (leader.self) {
+    if (!leader.self && leader.address.empty()) {
+        ended(fail(ErrorCode::NotLeader, "No cluster leader"));
+    } else if (auto allowed = check_level_floor(parts_.applier.snapshot()); !allowed) {
+        ended(std::unexpected(std::move(allowed.error())));
+    } else if (leader.self) {
         parts_.replica.propose({
             .ticket =
                 parts_.applier.expect([this, ended, begun = io::now()](Result<Outcome> outcome) {
@@ -152,10 +154,8 @@ void Proposals::start(const std::shared_ptr<Request>& request) {
             .born = request->born,
             .patient = request->patient,
         });
-    } else if (!leader.address.empty()) {
-        forward(leader.address, request, ended);
     } else {
-        ended(fail(ErrorCode::NotLeader, "No cluster leader"));
+        forward(leader.address, request, ended);
     }
 }
 

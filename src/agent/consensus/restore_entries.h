@@ -15,7 +15,7 @@
 namespace nl::agent {
 
 /// A log command that appends a chunk to a snapshot restore, commits the restore or aborts it.
-/// Requires feature level 7. The applier handles it; the state store never sees it.
+/// The applier handles it; the state store never sees it.
 struct RestoreChunk {
     static constexpr auto kType = static_cast<state::CommandType>(200);
     enum class Step : unsigned char { Append = 0, Commit = 1, Abort = 2 };
@@ -28,8 +28,8 @@ struct RestoreChunk {
     NL_FIELDS(RestoreChunk, (1, step), (2, offset), (3, data))
 };
 
-/// Below feature level 7, the whole saved state travels in one entry: this prefix, with which no
-/// encoded Command begins, and the state in gzip format.
+/// A log from below feature level 7 has the whole saved state in one entry: this prefix, with which
+/// no encoded Command begins, and the state in gzip format.
 inline constexpr std::string_view kSingleEntryRestorePrefix = "NLRESTORE1";
 /// Returns the compressed state of an entry that starts with kSingleEntryRestorePrefix, or nullopt
 /// for any other entry.

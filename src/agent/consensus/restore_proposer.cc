@@ -2,8 +2,6 @@
 
 #include "agent/consensus/restore_entries.h"
 #include "io/clock.h"
-#include "io/storage/gzip_stream.h"
-#include "state/features.h"
 
 #include <chrono>
 #include <deque>
@@ -80,9 +78,12 @@ Result<Index> await_last_entry(PendingProposals& pending) {
     return index;
 }
 
-Result<Index> propose_in_chunks(
-    Consensus& consensus, state::Store restored, PendingProposals& pending
+}  // namespace
+
+Result<Index> propose_restore(
+    Consensus& consensus, state::Store restored, const std::atomic<bool>& is_stopping
 ) {
+    PendingProposals pending(is_stopping);
     std::uint64_t offset = 0;
     const auto propose = [&](RestoreChunk::Step step, BytesView data) {
         const RestoreChunk chunk{.step = step, .offset = offset, .data = Bytes(data)};
@@ -109,42 +110,6 @@ Result<Index> propose_in_chunks(
         const state::Store freed = std::move(restored);
     }
     propose(RestoreChunk::Step::Commit, {});
-    return await_last_entry(pending);
-}
-
-Result<Bytes> single_entry_of(const state::Snapshot& restored, std::size_t entry_bytes_max) {
-    Bytes entry(kSingleEntryRestorePrefix);
-    io::GzipWriter gzip([&](BytesView chunk) -> Result<void> {
-        entry += chunk;
-        if (entry.size() > entry_bytes_max) {
-            return fail(
-                ErrorCode::FailedPrecondition,
-                "nothing was restored: a snapshot of more than {} bytes can be restored only after "
-                "all servers are upgraded, and `nomad-lite cluster upgrade -finalize` has run",
-                entry_bytes_max
-            );
-        }
-        return {};
-    });
-    NL_TRY_VOID(state::Store::save(restored, std::bind_front(&io::GzipWriter::write, &gzip)));
-    NL_TRY_VOID(gzip.finish());
-    return entry;
-}
-
-}  // namespace
-
-Result<Index> propose_restore(
-    Consensus& consensus,
-    state::Store restored,
-    std::size_t entry_bytes_max,
-    const std::atomic<bool>& is_stopping
-) {
-    PendingProposals pending(is_stopping);
-    if (state::has_chunked_restores(consensus.snapshot())) {
-        return propose_in_chunks(consensus, std::move(restored), pending);
-    }
-    NL_TRY(Bytes entry, single_entry_of(restored.snapshot(), entry_bytes_max));
-    consensus.propose(std::move(entry), true, pending.add());
     return await_last_entry(pending);
 }
 

@@ -12,10 +12,7 @@ namespace nl::agent {
 /// freed before that, so that the server holds only one copy. An error says whether the state may
 /// have been replaced. `is_stopping` ends the wait.
 Result<Index> propose_restore(
-    Consensus& consensus,
-    state::Store restored,
-    std::size_t entry_bytes_max,
-    const std::atomic<bool>& is_stopping
+    Consensus& consensus, state::Store restored, const std::atomic<bool>& is_stopping
 );
 
 }  // namespace nl::agent

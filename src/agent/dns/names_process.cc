@@ -191,7 +191,7 @@ private:
     bool hand_over(const NamesSetup& setup) {
         NamesSetup upgraded = server_->setup();
         upgraded.program = setup.program;
-        if (!setup.takes_over || !(upgraded == setup)) {
+        if (!(upgraded == setup)) {
             return false;
         }
         const NamesHandover handover{

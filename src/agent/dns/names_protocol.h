@@ -30,7 +30,7 @@ struct NamesSetup {
     Duration ttl;
     Duration max_stale;
     bool all_namespaces{};
-    /// The agent's program can take over from a running DNS process. Version 0.2.0 cannot.
+    /// Always true. A running DNS process of 0.7.0 hands over only to a program that sets it.
     bool takes_over{};
     NL_FIELDS(
         NamesSetup,

@@ -1,8 +1,10 @@
 #include "agent/leader/leader_lifecycle.h"
 
+#include "agent/consensus/level_floor.h"
 #include "agent/notifications/notification_store.h"
 #include "agent/state_access/workload_access.h"
 #include "io/clock.h"
+#include "io/log.h"
 #include "overlay/records.h"
 #include "state/commands/network.h"
 #include "state/commands/settings.h"
@@ -110,6 +112,15 @@ void LeaderLifecycle::begin_term(const state::Snapshot& snapshot, Term term) {
         try_later();
         return;
     }
+    if (!check_level_floor(snapshot)) {
+        // If the level has risen meanwhile, the services start and call this function again.
+        if (const auto allowed = check_level_floor(consensus.snapshot()); !allowed) {
+            io::log_warn("server", "{}", allowed.error().message);
+            // The servers must be able to report their upgrade, and an operator to remove one.
+            consensus.begin_term(term, [] {});
+        }
+        return;
+    }
     // Running inside the callback orders this before retire().
     consensus.begin_term(term, [&] {
         if (notifications_) {
@@ -137,8 +148,7 @@ void LeaderLifecycle::set_first_configs(const state::Snapshot& snapshot) {
     };
     if (const auto& config = snapshot.scheduler_config(); config.modify_index == Index{}) {
         // Only a new cluster has no scheduler configuration.
-        if (parts_.options.private_network &&
-            state::has_network_records(parts_.consensus.applier().snapshot())) {
+        if (parts_.options.private_network) {
             const std::string key = overlay::key_of<overlay::Config>();
             state::commands::NetworkWrite write;
             write.expected[key] = Index{};

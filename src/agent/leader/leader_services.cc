@@ -1,5 +1,6 @@
 #include "agent/leader/leader_services.h"
 
+#include "agent/consensus/level_floor.h"
 #include "agent/leader/machine_probe.h"
 #include "base/contain.h"
 #include "base/fault_injection.h"
@@ -102,6 +103,13 @@ void LeaderServices::applied(const std::shared_ptr<const ApplierHost::Batch>& ba
 
 void LeaderServices::maybe_begin(const state::Snapshot& snapshot, Index applied) {
     if (applied < elected_->opening) {
+        return;
+    }
+    if (!check_level_floor(snapshot)) {
+        // The batch that raises the level comes here again.
+        if (std::exchange(term_below_floor_, elected_->term) != elected_->term) {
+            parts_.on_term_started(snapshot, elected_->term);
+        }
         return;
     }
     static telemetry::Timer& barrier = telemetry::registry().timer("nomad.nomad.leader.barrier");

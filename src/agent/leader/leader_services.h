@@ -31,7 +31,8 @@ public:
         const ApplierHost& applier;
         SchedulerPool& schedulers;
         std::function<void(const state::Command&, Done)> propose;
-        /// Called on the loop when the services have started for a term.
+        /// Called on the loop when the services have started for a term. Below the floor of the
+        /// feature level they cannot start, and it is called once more before they do.
         std::function<void(const state::Snapshot&, Term)> on_term_started;
     };
 
@@ -94,6 +95,8 @@ private:
     /// The term whose subsystems are waiting to restart after an internal error. Unset if no
     /// restart is pending.
     std::optional<Term> interrupted_;
+    /// The last term that began below the floor of the feature level.
+    std::optional<Term> term_below_floor_;
     std::size_t proposals_in_flight_{0};
     Instant elected_at_;
     /// When the last event came.

@@ -144,8 +144,7 @@ Result<ClusterTlsInfo> fetch_cluster_info(const TrustedServer& server) {
         .region = api::text_member(response, "Region"),
         .certificate_ttl = {api::int_member(response, "CertificateTTL").value_or(0)},
         .servers = {},
-        .ask_again_after = {api::int_member(response, "AskAgainAfter").value_or(0)},
-        .certifies_node_ids = api::member(response, "Chain") != nullptr
+        .ask_again_after = {api::int_member(response, "AskAgainAfter").value_or(0)}
     };
     if (!is_certifiable(out.region)) {
         return fail(

@@ -31,8 +31,6 @@ struct ClusterTlsInfo {
     Duration certificate_ttl;
     std::vector<KnownServer> servers;
     Duration ask_again_after;
-    /// False for an older server, whose certificates do not contain the node's ID.
-    bool certifies_node_ids{};
 };
 
 /// A server that must present a certificate issued by the given CA.

@@ -396,7 +396,7 @@ void ManagedTls::refresh_server_list() {
     if (!asked || facts.servers.empty()) {
         return;
     }
-    follow_ca(facts.authority, facts.certifies_node_ids);
+    follow_ca(facts.authority, true);
     // Renew immediately if the TTL was reduced substantially.
     if (facts.certificate_ttl * 2 < lifetime_) {
         renew_at_ = {};

@@ -86,6 +86,11 @@ bool Autopilot::raise_feature_level(const raft::Membership& members) {
     const auto own = decode<ServerInfo>(parts_.local_member().info).value_or(ServerInfo{});
     server::LevelSchedule schedule;
     for (const raft::Member& member : members.members) {
+        // A member that a flag or peers.json has named may never start, and must not block writes.
+        if (member.id != parts_.self && member.info.empty()) {
+            schedule.add(state::kFloorLevel, {});
+            continue;
+        }
         const ServerInfo info =
             member.id == parts_.self ? own : decode<ServerInfo>(member.info).value_or(ServerInfo{});
         schedule.add(info.feature_level, WallTime{info.upgrade_time});
@@ -96,18 +101,18 @@ bool Autopilot::raise_feature_level(const raft::Membership& members) {
                         snapshot.scheduler_config().modify_index == Index{};
     // Without an API, no operator could ask for the level that a feature needs.
     const bool is_due = is_new || own.http_address.empty() || io::wall_now() >= schedule.due();
-    const std::uint64_t level = is_due ? schedule.supported : state::feature_level(snapshot);
+    const std::uint64_t level = schedule.next_level(state::feature_level(snapshot), is_due);
     const bool raises = level > state::feature_level(snapshot);
     // A restored backup may come from another region.
     const bool names_region =
-        level >= state::kStorageQuotaLevel && snapshot.cluster_meta().region != parts_.region;
+        level >= state::kFloorLevel && snapshot.cluster_meta().region != parts_.region;
     if (level_pending_ || !(raises || names_region)) {
         return raises;
     }
     level_pending_ = true;
     state::commands::ClusterMetaSet command;
     command.feature_level = level;
-    command.region = level >= state::kStorageQuotaLevel ? parts_.region : "";
+    command.region = parts_.region;
     parts_.propose(
         state::make_command(command, io::wall_now()),
         [this, level, raises](const Result<Outcome>& outcome) {
@@ -282,7 +287,8 @@ void Autopilot::handle_join(
         responder->finish(allowed);
         return;
     }
-    if (const std::uint64_t used = state::feature_level(parts_.applier.snapshot());
+    if (const std::uint64_t used =
+            std::max(state::feature_level(parts_.applier.snapshot()), state::kFloorLevel);
         level_of(*member) < used) {
         const Error why{
             ErrorCode::FailedPrecondition,

@@ -13,14 +13,14 @@
 #include <memory>
 
 namespace nl::agent {
-namespace {
 
-/// Strips the port and any IPv4-mapped prefix.
 std::string plain_ip(const std::string& address) {
     std::string host = host_of(address);
     constexpr std::string_view kMapped = "::ffff:";
     return host.starts_with(kMapped) ? host.substr(kMapped.size()) : host;
 }
+
+namespace {
 
 bool resolves_to(const std::string& name, const std::string& ip) {
     const addrinfo wanted{.ai_flags = 0, .ai_socktype = SOCK_STREAM};
@@ -122,11 +122,6 @@ Result<void> JoinGuard::verify_challenge_response(
     if (failed_with({ErrorCode::Unavailable, ErrorCode::Timeout, ErrorCode::Cancelled})) {
         return std::unexpected(response.error());
     }
-    // Earlier releases do not support the challenge, but they reject a call without proof only if
-    // they have a key.
-    if (failed_with({ErrorCode::Unauthenticated, ErrorCode::PermissionDenied})) {
-        return {};
-    }
     const auto shown = response ? decode<ShownKeys>(*response) : Result<ShownKeys>(ShownKeys{});
     const bool has_some = shown && !shown->proofs.empty();
     const bool is_known = has_some && std::ranges::any_of(keys, [&](const std::string& key) {
@@ -147,9 +142,14 @@ Result<void> JoinGuard::verify_challenge_response(
     );
 }
 
+bool JoinGuard::is_this_machine(const std::string& peer) const {
+    const std::string ip = plain_ip(peer);
+    return is_loopback_ip(ip) || peer.starts_with("unix") || own_.contains(ip);
+}
+
 bool JoinGuard::knows(const std::string& peer, const raft::Membership& members) const {
     const std::string ip = plain_ip(peer);
-    if (is_loopback_ip(ip) || peer.starts_with("unix") || own_.contains(ip)) {
+    if (is_this_machine(peer)) {
         return true;
     }
     if (std::ranges::any_of(members.members, [&](const raft::Member& member) {

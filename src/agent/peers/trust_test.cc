@@ -183,9 +183,6 @@ TEST(JoinGuard, WhoIsGreetedShowsTheKeyFirst) {
     );
     EXPECT_FALSE(JoinGuard::respond_to_key_challenge({key}, "short"));
 
-    // Earlier releases lack the challenge. With a key they reject the call as unauthenticated, and
-    // without one they treat it as unknown.
-    EXPECT_EQ(check(fail(ErrorCode::Unauthenticated, "the server at 1 has no gossip key")), "");
     EXPECT_THAT(check(fail(ErrorCode::NotLeader, "No cluster leader")), HasSubstr("no gossip key"));
     EXPECT_EQ(check(fail(ErrorCode::Unavailable, "nobody listens")), "nobody listens");
 }

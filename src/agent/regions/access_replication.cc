@@ -132,12 +132,6 @@ Result<api::GlobalAnswer> AccessReplication::read(Result<api::Response> response
                                      "which must be a management token of that region"
         );
     }
-    if (response->status == 404) {
-        return fail(
-            ErrorCode::Unimplemented,
-            "the authoritative region's servers do not support replication: upgrade them"
-        );
-    }
     if (response->status != 200) {
         return fail(
             ErrorCode::Unavailable,

@@ -5,7 +5,6 @@
 #include "io/clock.h"
 #include "io/log.h"
 #include "state/commands/records.h"
-#include "state/features.h"
 
 #include <algorithm>
 #include <charconv>
@@ -108,7 +107,7 @@ std::vector<Index> expected_of(
     const state::Snapshot* made_of, const std::vector<state::ServerRow>& rows
 ) {
     std::vector<Index> out;
-    if (made_of != nullptr && state::has_command_preconditions(*made_of) &&
+    if (made_of != nullptr &&
         std::ranges::any_of(rows, [](const auto& row) { return row.status != kServerLeft; })) {
         for (const state::ServerRow& row : rows) {
             const state::ServerRow* old = find_row(*made_of, row.name);

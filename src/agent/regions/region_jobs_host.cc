@@ -4,7 +4,6 @@
 #include "io/clock.h"
 #include "io/entropy.h"
 #include "io/log.h"
-#include "state/features.h"
 #include "state/queries/region_jobs.h"
 #include "telemetry/registry.h"
 
@@ -51,9 +50,6 @@ void RegionJobsHost::act() {
     }
     if (!jobs_->leads()) {
         jobs_->lead(io::now());
-    }
-    if (!state::has_region_jobs(context.state)) {
-        return;
     }
     Rng rng(io::random_seed());
     for (const state::Command& command :

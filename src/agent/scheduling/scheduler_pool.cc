@@ -1,5 +1,6 @@
 #include "agent/scheduling/scheduler_pool.h"
 
+#include "agent/consensus/level_floor.h"
 #include "base/contain.h"
 #include "base/fault_injection.h"
 #include "base/in_progress.h"
@@ -271,6 +272,10 @@ void SchedulerPool::answer(
             static telemetry::Timer& waited =
                 telemetry::registry().timer("nomad.nomad.worker.wait_for_index");
             waited.add(io::now() - asked_at);
+            if (auto allowed = check_level_floor(applier->snapshot()); !allowed) {
+                responder->finish(std::move(allowed));
+                return;
+            }
             workers_[next_worker_++ % workers_.size()]->must_post(
                 [this, applier, responder, asked = std::move(r)] {
                     ++done_for_leader_;

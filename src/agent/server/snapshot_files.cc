@@ -253,9 +253,7 @@ Result<Index> SnapshotFiles::receive(const api::RestoreSnapshot& call) {
     }
     NL_TRY(auto restored, prepare(file ? file->reader() : io::source_of(call.archive), call));
     file.reset();
-    return propose_restore(
-        parts_.consensus, std::move(restored), parts_.options.raft.entry_bytes_max, is_stopping_
-    );
+    return propose_restore(parts_.consensus, std::move(restored), is_stopping_);
 }
 
 Result<void> SnapshotFiles::append_to_upload(const api::RestoreSnapshot& call) {

@@ -10,7 +10,6 @@
 #include "base/uuid_prefix.h"
 #include "policy/policy.h"
 #include "state/commands/records.h"
-#include "state/features.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -130,7 +129,7 @@ Outcome put_policy(const Request& request, const PathValues& path, const Context
         return changed_since("policy", **cas, stands);
     }
     commands::AclPolicyUpsert command{{std::move(row)}};
-    if (*cas && state::has_command_preconditions(context.state)) {
+    if (*cas) {
         command.expected = {stands};
     }
     return propose(
@@ -280,10 +279,8 @@ Outcome put_role(const Request& request, const PathValues& path, const Context& 
         return changed_since("role", **cas, stands);
     }
     commands::AclRoleUpsert command{{std::move(row)}};
-    if (state::has_command_preconditions(context.state)) {
-        // A role that is deleted at the same time must not come back.
-        command.expected = {stands};
-    }
+    // A role that is deleted at the same time must not come back.
+    command.expected = {stands};
     return propose(
         command,
         context,

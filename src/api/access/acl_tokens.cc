@@ -10,7 +10,6 @@
 #include "base/uuid_prefix.h"
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
-#include "state/features.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -388,10 +387,8 @@ Outcome put_token(const Request& request, const PathValues& path, const Context&
     token.hash = token_hash(token);
     const std::string accessor = token.accessor_id;
     commands::AclTokenUpsert command{{std::move(token)}};
-    if (state::has_command_preconditions(context.state)) {
-        // A token that is deleted at the same time must not come back.
-        command.expected = {stands};
-    }
+    // A token that is deleted at the same time must not come back.
+    command.expected = {stands};
     return propose(
         command,
         context,

@@ -8,7 +8,6 @@
 #include "api/route_list.h"
 #include "policy/admission.h"
 #include "state/commands/sentinel.h"
-#include "state/features.h"
 #include "state/queries/sentinel.h"
 #include "wire/json.h"
 
@@ -69,12 +68,6 @@ Outcome put_sentinel(const Request& request, const PathValues& path, const Conte
         row.enforcement_level = policy::kAdvisory;
     }
     NL_TRY_VOID(policy::check_sentinel_policy(row));
-    if (!state::has_sentinel_policies(context.state)) {
-        return text_response(
-            500,
-            fmt::format("not all servers support admission policies; {}", state::kRaiseLevelAdvice)
-        );
-    }
     std::size_t count = 0;
     for ([[maybe_unused]] const auto& one : state::sentinel_policies(context.state)) {
         ++count;

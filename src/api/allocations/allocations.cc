@@ -12,7 +12,6 @@
 #include "server/updates/rollback.h"
 #include "state/commands/alloc.h"
 #include "state/commands/deployment.h"
-#include "state/features.h"
 #include "state/queries/sticky_disks.h"
 #include "wire/json.h"
 
@@ -95,11 +94,6 @@ Outcome stop(const Request& request, const PathValues& path, const Context& cont
     if (abandons_disk) {
         if (state::disk_owned_by(context.state, *id) == nullptr) {
             return text_response(400, "the allocation has no sticky disk to abandon");
-        }
-        if (!state::has_replacement_owners(context.state)) {
-            return text_response(
-                400, fmt::format("a disk cannot be abandoned yet: {}", state::kRaiseLevelAdvice)
-            );
         }
         command.items[0].transition.abandon_disk = true;
         // A failed allocation is replaced at once, whatever its reschedule policy has left.
@@ -427,9 +421,7 @@ Outcome fail_deployment(const Request& request, const PathValues& path, const Co
     commands::DeploymentStatusSet command;
     command.update.deployment_id = target.deployment->id;
     command.update.status = model::DeploymentStatus::Failed;
-    command.update.may_recover =
-        target.body.may_recover &&
-        state::feature_level(context.state) >= state::kLevelOfRecoveredDeployments;
+    command.update.may_recover = target.body.may_recover;
     const bool reverts = std::ranges::any_of(target.deployment->task_groups, [](const auto& g) {
         return g.second.auto_revert;
     });

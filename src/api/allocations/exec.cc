@@ -244,9 +244,6 @@ private:
             step.close = SessionClose{.code = kCloseNormal, .reason = ""};
         } else if (result) {
             refuse(step, {500, "the command terminated without an exit code"});
-        } else if (method_ != protocol::CallMethod::Exec &&
-                   result.error().code == ErrorCode::Unimplemented) {
-            refuse(step, {501, "the task's node is too old for this command; upgrade it"});
         } else if (method_ == protocol::kPortForward &&
                    result.error().code == ErrorCode::Unavailable) {
             step.close = SessionClose{

@@ -57,7 +57,6 @@ struct BackupSeries {
     bool has_dump{};
     /// When the store got its first backup of the volume; 0 if an earlier release made it.
     std::int64_t first_backup_time{};
-    /// The rest stays empty until state::has_backup_verification().
     /// How many of the latest backups were inconsistent, including those that have expired.
     std::int64_t inconsistent_count{};
     /// True if a user has accepted inconsistent backups.
@@ -141,7 +140,6 @@ struct BackupRecord {
     PackFacts packs{};
     /// The IDs of the recorded backups that the leader did not find when it last listed the store.
     std::vector<std::string> missing{};
-    /// Empty until state::has_backup_verification().
     ScrubRecord scrub{};
     /// The agent::disk_identity() of the directory that the leader last listed.
     std::string listed_disk{};

@@ -22,8 +22,8 @@ void record_packs(
     const model::BackupReport& report,
     const PackFacts& packs
 );
-/// Records the damage that a backup or a scrub has found, and counts inconsistent backups. It needs
-/// state::has_backup_verification(), and follows record_backup_report().
+/// Records the damage that a backup or a scrub has found, and counts inconsistent backups. It
+/// follows record_backup_report().
 void record_findings(
     BackupRecord& record,
     const model::BackupOrder& order,

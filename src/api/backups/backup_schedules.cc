@@ -134,8 +134,7 @@ Outcome register_unattended_backup_job(
     const Context& context
 ) {
     model::Job job = complete_backup_job(ns, id, order, context);
-    if (order.action == model::kArchiveWal &&
-        server::has_streamed_backups(context.state, order.node_id)) {
+    if (order.action == model::kArchiveWal) {
         job.meta[kObeysFenceMeta] = "true";
     }
     commands::JobRegister command;

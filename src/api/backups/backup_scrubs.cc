@@ -12,7 +12,6 @@
 #include "base/value_access.h"
 #include "server/backups/backup_jobs.h"
 #include "state/commands/job.h"
-#include "state/features.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
 
@@ -38,9 +37,6 @@ struct ScrubSettings {
 };
 
 Result<ScrubSettings> scrub_settings(const Context& context) {
-    if (!state::has_backup_verification(context.state)) {
-        return ScrubSettings{.bytes_per_day = 0};
-    }
     if (!has_internal_record(context.state, kScrubSettingsPath)) {
         return ScrubSettings{};
     }
@@ -235,13 +231,6 @@ Outcome get_scrubs(const Request&, const PathValues&, const Context& context) {
 
 Outcome put_scrubs(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const Value body, body_object(request));
-    if (!state::has_backup_verification(context.state)) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "some servers are too old to verify backups in turn: {}",
-            state::kRaiseLevelAdvice
-        );
-    }
     const Value& limit = value_or_null_at(body, {"BytesPerDay"});
     if (!limit.is_null() && (limit.as_int() == nullptr || *limit.as_int() < 0)) {
         return text_response(

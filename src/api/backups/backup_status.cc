@@ -7,7 +7,6 @@
 #include "server/backups/backup_databases.h"
 #include "server/backups/backup_jobs.h"
 #include "server/runs/periodic.h"
-#include "state/features.h"
 
 #include <algorithm>
 
@@ -193,8 +192,7 @@ model::BackupOrder backup_order_for(std::string_view action, const server::Backu
 std::string backup_database(
     const Context& context, const server::BackupVolume& volume, const model::BackupPlan& plan
 ) {
-    if (!state::has_continuous_backups(context.state) ||
-        !server::has_database_backups(context.state, volume.node_id)) {
+    if (!server::has_database_backups(context.state, volume.node_id)) {
         return "";
     }
     const auto scheduled = plan.database.empty() ? scheduled_order(context, volume) : std::nullopt;
@@ -216,15 +214,13 @@ bool has_base_backup(const BackupRecord& record, const model::ArchiveProgress& a
 std::string archiving_problem(const server::BackupVolume& volume, const Context& context) {
     const auto schedule = backup_schedule(context, volume);
     const auto order = scheduled_order(context, volume);
-    if (!order || !state::has_continuous_backups(context.state) ||
+    if (!order ||
         server::declared_database(context.state, volume, order->plan) != model::kPostgres) {
         return "";
     }
     const auto tasks = server::volume_tasks(context.state, volume, order->plan.task);
     if (!is_archived(context, volume)) {
-        return tasks.empty() ? ""
-                             : "WAL is not archived: upgrade the agent on the volume's node, and "
-                               "install restic there";
+        return tasks.empty() ? "" : "WAL is not archived: install restic on the volume's node";
     }
     auto records = archive_records(
         context, backup_repository_name(volume.namespace_, volume.type, volume.name)
@@ -294,8 +290,7 @@ RecoveryProblems recovery_problems(const server::BackupVolume& volume, const Con
 std::string restore_test_schedule(
     const model::BackupPlan& plan, const BackupSeries& series, const Context& context
 ) {
-    if (!plan.test_schedule.empty() || series.is_untested ||
-        !state::has_verified_restores(context.state)) {
+    if (!plan.test_schedule.empty() || series.is_untested) {
         return plan.test_schedule;
     }
     const auto store = backup_store(context);

@@ -21,7 +21,6 @@
 #include "server/backups/backup_jobs.h"
 #include "server/backups/database_commands.h"
 #include "state/commands/records.h"
-#include "state/features.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
 
@@ -257,45 +256,6 @@ std::vector<std::string> volume_writers(
     return out;
 }
 
-/// An older agent would restore the base backup alone, and lose what was written after it.
-Result<void> check_can_replay(
-    const BackupRecord& record,
-    const model::BackupOrder& order,
-    const model::Node& node,
-    const Context& context
-) {
-    const bool wants_latest = order.backup_id.empty() || Uuid::parse(order.backup_id);
-    const bool has_wal = !record.backups.empty() && !record.backups.back().archive.empty();
-    if ((order.target_time == 0 && !(wants_latest && has_wal)) ||
-        server::has_database_backups(context.state, node.id.str())) {
-        return {};
-    }
-    return fail(
-        ErrorCode::InvalidArgument,
-        "the agent on node \"{}\" is too old to replay the archived WAL: upgrade it, or select a "
-        "base backup with -backup",
-        node.name
-    );
-}
-
-/// An older agent would put the archive itself into the volume.
-Result<void> check_can_unpack(
-    const BackupRecord& record, const model::BackupOrder& order, const model::Node& node
-) {
-    const bool may_select_archive = std::ranges::any_of(record.backups, [&](const auto& backup) {
-        return !backup.format.empty() && (backup.id.starts_with(order.backup_id) ||
-                                          order.backup_id.size() > backup.id.size());
-    });
-    if (!may_select_archive || node.attributes.contains(model::kStreamedBackupsAttribute)) {
-        return {};
-    }
-    return fail(
-        ErrorCode::InvalidArgument,
-        "the agent on node \"{}\" is too old to restore these base backups: upgrade it",
-        node.name
-    );
-}
-
 /// Returns the password with which an application from `deploy` logs in to the volume's database.
 std::string application_password(const server::BackupVolume& volume, const Context& context) {
     const auto jobs = server::deployed_jobs(context.state, volume.namespace_, volume.name);
@@ -327,15 +287,6 @@ Result<void> permit_volume(
     }
     out.series = volume.series;
     out.node = volume.type == "csi" ? volume.type : node.name;
-    // An older agent would verify the backups instead, and report success.
-    if (task.order.action == model::kRestorePath &&
-        !node.attributes.contains(model::kFileRestoresAttribute)) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "the agent on node \"{}\" is too old to restore single files: upgrade it",
-            node.name
-        );
-    }
     if (writes_to_volume(task.order)) {
         for (const state::AllocView other :
              context.state.allocs_of_job(volume.namespace_, task.alloc.job_id())) {
@@ -373,9 +324,6 @@ Result<void> permit_volume(
     out.continues = series.continues;
     out.size_bytes = series.size_bytes;
     out.archives = is_archived(context, volume);
-    if (order.action != model::kBackUp) {
-        NL_TRY_VOID(check_can_unpack(record, order, node));
-    }
     if (order.action != model::kBackUp && !out.helper_task.empty()) {
         add_check_settings(task.alloc, node, context, out);
     }
@@ -384,7 +332,7 @@ Result<void> permit_volume(
             out.password = application_password(volume, context);
         }
         out.database = server::deployed_database(context.state, volume.namespace_, order.from_name);
-        return check_can_replay(record, order, node, context);
+        return {};
     }
     out.database = backup_database(context, volume, order.plan);
     if (order.action == model::kTestRestore) {
@@ -480,7 +428,8 @@ Outcome give_backup_permit(const Request& request, const PathValues&, const Cont
         reason != task.alloc.group().meta.end()) {
         out.no_helper_reason = reason->second;
     }
-    out.streams = state::has_verified_restores(context.state);
+    // Nodes of 0.7.0 read this.
+    out.streams = true;
     const std::string& action = task.order.action;
     if (out.waits_for.empty() && action == model::kArchiveWal) {
         NL_TRY_VOID(permit_archiver(task, *node, context, out));
@@ -711,21 +660,14 @@ Outcome store_backup_report(
     return change_backup_record(
         context,
         repository,
-        [order,
-         report,
-         facts,
-         started,
-         now = context.wall,
-         has_findings = state::has_backup_verification(context.state)](BackupRecord& record) {
+        [order, report, facts, started, now = context.wall](BackupRecord& record) {
             record_backup_report(record, order, report, started, now);
             if (const auto own = record.series.find(report.series);
                 own != record.series.end() && !report.backup_id.empty()) {
                 own->second.has_dump = facts.has_dump;
             }
             record_packs(record, order, report, facts.packs);
-            if (has_findings) {
-                record_findings(record, order, report, facts.findings, now);
-            }
+            record_findings(record, order, report, facts.findings, now);
         },
         [ns,
          id = report.series,

@@ -9,7 +9,6 @@
 #include "server/backups/backup_jobs.h"
 #include "server/runs/periodic.h"
 #include "state/commands/job.h"
-#include "state/features.h"
 #include "state/tables.h"
 
 #include <algorithm>
@@ -123,7 +122,7 @@ public:
         if (const auto archiver =
                 jobs_with_action(volume_, model::kArchiveWal, context_).unfinished;
             archiver != nullptr && !archiver->meta.contains(kObeysFenceMeta) &&
-            server::has_streamed_backups(context_.state, volume_.node_id)) {
+            server::has_database_backups(context_.state, volume_.node_id)) {
             return purge_archiver(*archiver, context_);
         }
         if (runs_postgres && needs_archiver()) {
@@ -208,7 +207,7 @@ private:
              backup_schedule(context_, volume_)->submit_time}
         )};
         const auto due = launches ? launches->next(last) : std::nullopt;
-        // An older agent would verify the repository instead, and report that as a passed test.
+        // Without restic, the node cannot run the test.
         const bool is_supported =
             volume_.type == "csi" || server::has_database_backups(context_.state, volume_.node_id);
         return due && *due <= context_.wall && jobs.unfinished == nullptr && is_supported &&
@@ -250,7 +249,7 @@ std::vector<std::string> namespaces_with_jobs(const state::Snapshot& snapshot) {
 
 std::vector<server::BackupVolume> volumes_with_upkeep(const Context& context) {
     std::vector<server::BackupVolume> out;
-    if (!context.state || !state::has_continuous_backups(context.state)) {
+    if (!context.state) {
         return out;
     }
     const auto add = [&](server::BackupVolume volume) {

@@ -12,6 +12,7 @@
 #include "api/handling/params.h"
 #include "api/handling/writing.h"
 #include "api/jobs/job_handlers.h"
+#include "api/jobs/ownership.h"
 #include "api/status.h"
 #include "api/volumes/volume_nodes.h"
 #include "base/strings.h"
@@ -21,7 +22,6 @@
 #include "server/backups/backup_jobs.h"
 #include "server/runs/periodic.h"
 #include "state/commands/job.h"
-#include "state/features.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
 
@@ -119,7 +119,7 @@ Result<void> check_mount_permission(
             writes ? "write" : "read"
         );
     }
-    return {};
+    return type == "host" ? check_store_access(name, context) : Result<void>();
 }
 
 // ---- node selection
@@ -132,10 +132,7 @@ Result<void> check_backup_node(const model::Node& node, const OutputStoreConfig&
     } else if (node.scheduling_eligibility != model::NodeEligibility::Eligible) {
         problem = "is ineligible, so it cannot run backup jobs: see `node eligibility`";
     } else if (driver == node.drivers.end()) {
-        problem = fmt::format(
-            "does not have the driver \"{}\": its agent is too old, or the driver is disabled",
-            model::kBackupDriver
-        );
+        problem = fmt::format("does not have the driver \"{}\"", model::kBackupDriver);
     } else if (!driver->second.healthy) {
         problem = "cannot create or read backups: " + driver->second.health_description;
     } else if (store.kind == "volume" && !node.host_volumes.contains(store.volume)) {
@@ -237,23 +234,15 @@ Outcome start_backup_job(
     return change_backup_keys(context, [](BackupKeys&) {}, then);
 }
 
-/// Checks that the servers and the volume's node are recent enough for `feature`.
+/// Checks that the volume's node can run backup tasks, which `feature` needs.
 Result<void> check_database_support(
     const Context& context, const std::string& node_id, std::string_view feature
 ) {
-    if (!state::has_continuous_backups(context.state)) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "some servers are too old for {}: {}",
-            feature,
-            state::kRaiseLevelAdvice
-        );
-    }
     const model::Node* node = node_by_id(context, node_id);
     if (node != nullptr && !server::has_database_backups(context.state, node_id)) {
         return fail(
             ErrorCode::InvalidArgument,
-            "node \"{}\" does not support {}: upgrade its agent, and install restic there",
+            "node \"{}\" does not support {}: install restic there",
             node->name,
             feature
         );
@@ -561,18 +550,6 @@ Outcome restore_volume(const Request& request, const PathValues& path, const Con
     return replaces_volume ? inherit_backup_schedule(volume, context, start) : start(context);
 }
 
-Result<void> check_has_verification(const Context& context, std::string_view feature) {
-    if (state::has_backup_verification(context.state)) {
-        return {};
-    }
-    return fail(
-        ErrorCode::InvalidArgument,
-        "some servers are too old for {}: {}",
-        feature,
-        state::kRaiseLevelAdvice
-    );
-}
-
 Result<std::string> parse_backup_path(const std::string& given) {
     if (given.size() > kRestoredPathBytesMax || given.contains('\0') ||
         ("/" + given + "/").contains("/../")) {
@@ -590,18 +567,12 @@ Result<std::string> file_reading_node(const BackupVolume& volume, const Context&
     NL_TRY(const OutputStoreConfig store, backup_store(context));
     std::string out;
     for (const model::Node& node : context.state.nodes()) {
-        if (check_backup_node(node, store) &&
-            node.attributes.contains(model::kFileRestoresAttribute) &&
-            (out.empty() || node.id.str() == volume.node_id)) {
+        if (check_backup_node(node, store) && (out.empty() || node.id.str() == volume.node_id)) {
             out = node.id.str();
         }
     }
     if (out.empty()) {
-        NL_TRY_VOID(any_backup_node(context, store));
-        return fail(
-            ErrorCode::InvalidArgument,
-            "the nodes are too old to read single files of a backup: upgrade one"
-        );
+        return any_backup_node(context, store);
     }
     return out;
 }
@@ -609,7 +580,6 @@ Result<std::string> file_reading_node(const BackupVolume& volume, const Context&
 Outcome start_path_job(
     std::string_view action, const Request& request, const std::string& name, const Context& context
 ) {
-    NL_TRY_VOID(check_has_verification(context, "single files of a backup"));
     NL_TRY(const Value body, optional_body(request));
     auto volume = requested_volume(request, name, context);
     const bool needs_volume = action == model::kRestorePath;
@@ -675,7 +645,6 @@ Outcome change_backup_settings(
     NL_TRY(const BackupVolume volume, requested_volume(request, path[0], context));
     NL_TRY_VOID(check_mount_permission(context, volume.namespace_, volume.type, volume.name, false)
     );
-    NL_TRY_VOID(check_has_verification(context, "file-by-file copies"));
     NL_TRY(const Value body, body_object(request));
     return change_backup_record(
         context,

@@ -125,7 +125,6 @@ Outcome write_cluster_backup(
     const Context& context, std::function<void(ClusterBackupRecord&)> change, AfterBackupWrite then
 ) {
     NL_TRY_VOID(cluster_backup_record(context));
-    NL_TRY_VOID(check_servers_support(context, "cluster backups"));
     const auto make = [change = std::move(change)](const Context& c) -> Result<std::string> {
         NL_TRY(ClusterBackupRecord record, cluster_backup_record(c));
         if (record.key.empty()) {

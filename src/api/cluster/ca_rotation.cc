@@ -90,7 +90,6 @@ Outcome get_ca_status(const Request&, const Context& context) {
 }
 
 Outcome start_ca_rotation(const Request&, const Context& context) {
-    NL_TRY_VOID(check_servers_support(context, "CA rotation"));
     for (const state::ServerRow& server : context.state.servers()) {
         if (server.region != context.agent->region && server.status != "left") {
             return fail(

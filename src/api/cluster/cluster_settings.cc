@@ -10,7 +10,6 @@
 #include "api/status.h"
 #include "policy/variable_items.h"
 #include "state/commands/settings.h"
-#include "state/features.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -109,22 +108,6 @@ Outcome store_cluster_settings(
     );
 }
 
-/// Returns true if a receiver uses a value that version 0.2.0 rejects.
-bool has_new_notify_settings(const Value& sections) {
-    const Value* notify = member(sections, "notify");
-    const std::string text = notify != nullptr ? wire::write_json(*notify) : "";
-    return std::ranges::any_of(
-        std::array{
-            R"("type":"heartbeat")",
-            R"("server-down")",
-            R"("no-quorum")",
-            R"("server-disk-full")",
-            R"("node-problem")"
-        },
-        [&](const char* value) { return text.contains(value); }
-    );
-}
-
 Outcome put_cluster_settings(const Request& request, const PathValues&, const Context& c) {
     NL_TRY(const auto cas, cas_param(request));
     NL_TRY(const Value body, body_object(request));
@@ -144,34 +127,6 @@ Outcome put_cluster_settings(const Request& request, const PathValues&, const Co
             400,
             "cluster settings require a data directory, because agents restart to apply them; use "
             "a configuration file with -dev"
-        );
-    }
-    if (!state::has_internal_records(c.state)) {
-        return coded_response(
-            400,
-            fmt::format("not all servers support cluster settings; {}", state::kRaiseLevelAdvice)
-        );
-    }
-    if (!state::has_cluster_conditions(c.state) && has_new_notify_settings(*sections)) {
-        return coded_response(
-            400,
-            fmt::format(
-                "the previous version cannot read heartbeat receivers, or the notification kinds "
-                "of "
-                "servers and node-problem; {}",
-                state::kRaiseLevelAdvice
-            )
-        );
-    }
-    // This key came with the same level as a team's settings.
-    const Value* publish = member(*sections, "publish");
-    if (!state::has_team_settings(c.state) && publish != nullptr &&
-        member(*publish, "require_encryption") != nullptr) {
-        return coded_response(
-            400,
-            fmt::format(
-                "the previous version cannot read require_encryption; {}", state::kRaiseLevelAdvice
-            )
         );
     }
     return store_cluster_settings(c, wire::write_json(*sections), cas);

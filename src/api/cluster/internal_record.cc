@@ -5,7 +5,6 @@
 #include "api/jobs/job_handlers.h"
 #include "policy/variable_items.h"
 #include "state/commands/settings.h"
-#include "state/features.h"
 
 namespace nl::api {
 namespace {
@@ -64,18 +63,6 @@ Result<std::string> read_internal_record(const Context& context, const std::stri
 
 Outcome write_internal_record(const InternalRecordWrite& write, const Context& context) {
     return try_record_write(write, context, kConflictAttemptsMax);
-}
-
-Result<void> check_servers_support(const Context& context, std::string_view feature) {
-    if (!state::has_internal_records(context.state)) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "some servers are too old for {}: {}",
-            feature,
-            state::kRaiseLevelAdvice
-        );
-    }
-    return {};
 }
 
 }  // namespace nl::api

@@ -22,8 +22,4 @@ struct InternalRecordWrite {
 };
 Outcome write_internal_record(const InternalRecordWrite& write, const Context& context);
 
-/// Checks that all servers support `feature`, which was added in feature level 8. Errors:
-/// InvalidArgument.
-Result<void> check_servers_support(const Context& context, std::string_view feature);
-
 }  // namespace nl::api

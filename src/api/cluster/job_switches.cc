@@ -10,7 +10,6 @@
 #include "server/backups/backup_jobs.h"
 #include "state/commands/job.h"
 #include "state/commands/settings.h"
-#include "state/features.h"
 #include "wire/value_json.h"
 
 #include <set>
@@ -28,18 +27,6 @@ Result<std::shared_ptr<const model::Job>> switched_job(
         return fail(ErrorCode::NotFound, "job not found");
     }
     return job;
-}
-
-Result<void> check_switches_allowed(const Context& context, std::string_view feature) {
-    if (!state::has_job_switches(context.state)) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "{} is not available yet: {}",
-            feature,
-            state::kRaiseLevelAdvice
-        );
-    }
-    return {};
 }
 
 bool publishes_sites(const model::Node& node) {
@@ -78,18 +65,9 @@ Outcome get_maintenance(const Request& request, const PathValues& path, const Co
 }
 
 Result<void> check_can_close(const Context& context, const model::Job& job) {
-    NL_TRY_VOID(check_switches_allowed(context, "maintenance mode"));
     bool has_balancer = false;
     for (const model::Node& node : context.state.nodes()) {
         has_balancer = has_balancer || publishes_sites(node);
-        if (publishes_sites(node) && node.status == model::NodeStatus::Ready &&
-            !node.attributes.contains(kMaintenanceAttribute)) {
-            return fail(
-                ErrorCode::InvalidArgument,
-                "node \"{}\" publishes sites, and is too old for maintenance mode; upgrade it",
-                node.name
-            );
-        }
     }
     if (!has_balancer || site_routes(context.state, job).empty()) {
         return fail(
@@ -140,7 +118,6 @@ Outcome put_maintenance(const Request& request, const PathValues& path, const Co
 Outcome put_suspension(const Request& request, const PathValues& path, const Context& context) {
     NL_TRY(const auto& job, switched_job(context, namespace_of(request), path[0]));
     NL_TRY(const auto& body, optional_body(request));
-    NL_TRY_VOID(check_switches_allowed(context, "suspending a schedule"));
     if (!job->periodic) {
         return text_response(400, fmt::format("job \"{}\" has no schedule", job->id));
     }

@@ -13,7 +13,6 @@
 #include "overlay/links.h"
 #include "overlay/selector.h"
 #include "server/network/derive.h"
-#include "state/features.h"
 #include "wire/value_json.h"
 
 namespace nl::api {
@@ -66,12 +65,6 @@ Outcome get_rejected_calls(const Request&, const PathValues& path, const Context
 
 Outcome enable_network(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const auto& body, optional_body(request));
-    if (!state::has_network_records(context.state)) {
-        return text_response(
-            400,
-            fmt::format("not all servers support the private network; {}", state::kRaiseLevelAdvice)
-        );
-    }
     overlay::Config config = state::network_record<overlay::Config>(context.state)
                                  .value_or(overlay::Config{.port = overlay::kDefaultPort});
     if (member(body, "Range") != nullptr) {

@@ -95,7 +95,8 @@ private:
         if (node.status != model::NodeStatus::Ready) {
             status = "down";
         } else if (!report) {
-            problem = "it has not joined the private network; if this persists, upgrade its agent";
+            problem =
+                "it has not joined the private network; if this persists, read its agent's log";
         } else if (report->problem == overlay::kOptedOut) {
             status = "disabled";
         } else if (!report->problem.empty()) {

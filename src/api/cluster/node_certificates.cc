@@ -3,7 +3,6 @@
 #include "api/cluster/internal_record.h"
 #include "api/cluster/removed_machines.h"
 #include "api/handling/writing.h"
-#include "state/features.h"
 #include "wire/value_json.h"
 
 namespace nl::api {
@@ -46,7 +45,6 @@ bool has_unrecorded_copy(
     const state::Snapshot& state, const std::vector<std::string>& names, const Uuid& node
 ) {
     return node_of_certificate(names).value_or(node) != node && state &&
-           state::has_internal_records(state) &&
            !has_internal_record(state, copied_certificate_path(node));
 }
 

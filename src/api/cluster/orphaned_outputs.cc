@@ -10,7 +10,6 @@
 #include "api/status.h"
 #include "base/value_access.h"
 #include "protocol/stored_jobs.h"
-#include "state/features.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -170,13 +169,6 @@ Outcome put_output_expiry(const Request& request, const PathValues&, const Conte
     const std::int64_t* time = value_or_null_at(body, {"ExpireAfter"}).as_int();
     if (time == nullptr || *time < 0) {
         return text_response(400, "ExpireAfter must be a number of nanoseconds, or 0 for never");
-    }
-    if (!state::has_output_expiry(context.state)) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "some servers are too old to let outputs expire: {}",
-            state::kRaiseLevelAdvice
-        );
     }
     const std::string json = wire::write_json(Value(Value::Map{{"ExpireAfter", *time}}));
     return write_internal_record(

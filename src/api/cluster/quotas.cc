@@ -1,6 +1,5 @@
 // Routes of quotas: what the allocations of namespaces may take together. Nomad has them in its
 // Enterprise edition; the paths, objects and access rules are those of its documentation.
-#include "state/features.h"
 #include "state/queries/quotas.h"
 
 #include "api/access/acl.h"
@@ -125,7 +124,7 @@ void check_amounts(const Amounts& r, std::vector<std::string>& out) {
     }
 }
 
-std::vector<std::string> mistakes_of(const model::QuotaSpec& quota, bool limits_pool_storage) {
+std::vector<std::string> mistakes_of(const model::QuotaSpec& quota) {
     std::vector<std::string> out;
     if (!is_name(quota.name)) {
         out.push_back(
@@ -162,9 +161,6 @@ std::vector<std::string> mistakes_of(const model::QuotaSpec& quota, bool limits_
             }
             if (pool.storage && pool.storage->variables_mb != 0) {
                 out.emplace_back("variables belong to no node pool: limit them for the region");
-            }
-            if (pool.storage && pool.storage->host_volumes_mb != 0 && !limits_pool_storage) {
-                out.emplace_back(fmt::format("not all servers support storage limits for node pools; {}", state::kRaiseLevelAdvice));
             }
             check_amounts(pool, out);
         }
@@ -235,8 +231,7 @@ Outcome put_quota(const Request& request, const PathValues& path, const Context&
     if (!path.values.empty() && row.name != path[0]) {
         return text_response(400, "Quota name does not match request path");
     }
-    if (const auto mistakes = mistakes_of(row, state::has_pool_storage_quotas(context.state));
-        !mistakes.empty()) {
+    if (const auto mistakes = mistakes_of(row); !mistakes.empty()) {
         return text_response(
             400, fmt::format("Invalid quota \"{}\": {}", row.name, problems_text(mistakes))
         );

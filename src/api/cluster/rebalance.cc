@@ -12,7 +12,6 @@
 #include "expr/cron.h"
 #include "expr/zone.h"
 #include "state/commands/rebalance.h"
-#include "state/features.h"
 #include "state/queries/rebalancing.h"
 #include "wire/json.h"
 
@@ -29,8 +28,6 @@ namespace {
 
 constexpr std::int64_t kMovesPerHourMax = 3600;
 constexpr std::int64_t kMovesAtOnceMax = 100;
-constexpr std::string_view kOlderServers =
-    "the cluster cannot rebalance until all of its servers run this version";
 
 // ---- the plan
 
@@ -81,9 +78,6 @@ Outcome refused(const Context&, const Applied& applied) {
 
 Outcome start_run(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const auto& body, optional_body(request));
-    if (!state::has_rebalancing(context.state)) {
-        return text_response(400, std::string(kOlderServers));
-    }
     const std::int64_t max = int_member(body, "MaxMoves").value_or(0);
     if (max < 0) {
         return text_response(400, fmt::format("MaxMoves must not be negative, got {}", max));
@@ -106,9 +100,6 @@ Outcome start_run(const Request& request, const PathValues&, const Context& cont
 }
 
 Outcome stop_run(const Request&, const PathValues&, const Context& context) {
-    if (!state::has_rebalancing(context.state)) {
-        return text_response(400, std::string(kOlderServers));
-    }
     return propose(
         commands::RebalanceRunSet{},
         context,
@@ -164,9 +155,6 @@ Result<void> check_config(const model::RebalanceConfiguration& config, const Con
 
 Outcome put_config(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const auto& body, body_object(request));
-    if (!state::has_rebalancing(context.state)) {
-        return text_response(400, std::string(kOlderServers));
-    }
     auto config = wire::from_value<model::RebalanceConfiguration>(body);
     if (!config) {
         return text_response(

@@ -28,8 +28,7 @@ Outcome write_mark(
 
 Outcome revoke_machine(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const Value body, body_object(request));
-    NL_TRY_VOID(check_servers_support(context, "removing machines"));
-    // `node remove` checks its permission and the feature level before it starts to drain.
+    // `node remove` checks its permission before it starts to drain.
     if (bool_member(body, "DryRun")) {
         return write_empty(context.state.index());
     }

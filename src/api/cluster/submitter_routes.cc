@@ -14,7 +14,6 @@
 #include "sched/feasible/quota_use.h"
 #include "state/commands/settings.h"
 #include "state/commands/team_limits.h"
-#include "state/features.h"
 #include "state/queries/quotas.h"
 #include "state/queries/trusted_nodes.h"
 #include "wire/json.h"
@@ -51,7 +50,6 @@ Outcome trust_node(const Request& request, const PathValues& path, const Context
         return denied();
     }
     NL_TRY(const model::Node* node, node_to_trust(path, context));
-    NL_TRY_VOID(check_submitter_level(context));
     if (!context.agent->authority || !node->attributes.contains(model::kTeamGroupAttribute)) {
         return text_response(
             400,
@@ -121,11 +119,6 @@ Result<Duration> team_run_time_of(const Value& body) {
 }
 
 Outcome set_team_limits(const Request& request, const PathValues&, const Context& context) {
-    if (!state::has_submission_controls(context.state)) {
-        return text_response(
-            400, fmt::format("a team cannot have limits yet: {}", state::kRaiseLevelAdvice)
-        );
-    }
     if (!context.agent->acl_enabled) {
         return text_response(
             400,

@@ -7,7 +7,6 @@
 #include "base/strings.h"
 #include "model/runs/team_settings.h"
 #include "state/commands/team_limits.h"
-#include "state/features.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -89,11 +88,6 @@ Outcome read_team_settings(const Request&, const PathValues&, const Context& con
 }
 
 Outcome set_team_settings(const Request& request, const PathValues&, const Context& context) {
-    if (!state::has_team_settings(context.state)) {
-        return text_response(
-            400, fmt::format("a team cannot have settings yet: {}", state::kRaiseLevelAdvice)
-        );
-    }
     if (!context.agent->acl_enabled) {
         return text_response(
             400,

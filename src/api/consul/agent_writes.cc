@@ -8,7 +8,6 @@
 #include "model/agent_service.h"
 #include "server/nodes/consul_instance.h"
 #include "state/commands/records.h"
-#include "state/features.h"
 
 namespace nl::api::consul {
 namespace {
@@ -31,14 +30,6 @@ Outcome put_agent_service(const Request& request, const PathValues&, const Conte
     if (node == nullptr || node->status == model::NodeStatus::Down) {
         return coded_response(503, "this agent's node is not registered or is down: try again");
     }
-    if (state::feature_level(c.state) < state::kAgentServicesLevel) {
-        return coded_response(
-            503,
-            fmt::format(
-                "not all servers support service registration; {}", state::kRaiseLevelAdvice
-            )
-        );
-    }
     NL_TRY(const auto given, decode<model::ServiceRegistration>(request.body));
     commands::ServiceUpsert command;
     command.rows = {
@@ -52,15 +43,7 @@ Outcome put_agent_service(const Request& request, const PathValues&, const Conte
          .port = given.port,
          .unhealthy = given.unhealthy}
     };
-    if (state::has_consul_details(c.state)) {
-        command.rows.front().consul_details = given.consul_details;
-    } else if (const auto details = server::decode_service_details(given.consul_details);
-               !details.meta.empty() || details.weight_passing > 0) {
-        return coded_response(
-            503,
-            fmt::format("not all servers support Meta and Weights; {}", state::kRaiseLevelAdvice)
-        );
-    }
+    command.rows.front().consul_details = given.consul_details;
     model::ServiceRegistration row = command.rows.front();
     if (const auto* old = c.state.service(row.namespace_, row.id)) {
         row.create_index = old->create_index;

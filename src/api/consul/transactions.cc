@@ -6,7 +6,6 @@
 #include "api/consul/rows.h"
 #include "api/handling/body.h"
 #include "api/status.h"
-#include "state/features.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -151,11 +150,6 @@ Outcome run_transaction(
     }
     if (!transaction.has_writes()) {
         return transaction_response(transaction.results(), c.state.index());
-    }
-    if (!state::has_consul_transactions(c.state)) {
-        return coded_response(
-            503, fmt::format("not all servers support transactions; {}", state::kRaiseLevelAdvice)
-        );
     }
     NL_TRY(const auto command, transaction.command(*key));
     return propose(

@@ -10,7 +10,6 @@
 #include "server/volumes/volume_location.h"
 #include "server/volumes/volume_users.h"
 #include "state/commands/records.h"
-#include "state/features.h"
 
 #include <algorithm>
 #include <set>
@@ -34,15 +33,6 @@ Result<void> check_movable(
             source == nullptr ? volume.node_id : source->name,
             server::restore_command(volume, target.name)
         );
-    }
-    for (const model::Node* node : {source, &target}) {
-        if (!node->attributes.contains(protocol::kServesVolumeCalls)) {
-            return fail(
-                ErrorCode::InvalidArgument,
-                "the agent of node \"{}\" is too old: upgrade it first",
-                node->name
-            );
-        }
     }
     model::HostVolume moved = volume;
     moved.node_id = target.id.str();
@@ -167,9 +157,7 @@ Outcome record_volume_node(
     volume.state = model::kVolumeReady;
     volume.move_node_id.clear();
     volume.modify_time = context.wall.unix_ns;
-    if (state::has_operations(context.state)) {
-        server::mark_superseded(volume, old_node_id);
-    }
+    server::mark_superseded(volume, old_node_id);
     const Answering evaluate = [volume](const Context& c, const Applied&) {
         return evaluate_volume_users(
             volume.namespace_,

@@ -8,6 +8,7 @@
 #include "api/jobs/change_mode_default.h"
 #include "api/jobs/job_cycles.h"
 #include "api/jobs/nomad_clients.h"
+#include "api/jobs/ownership.h"
 #include "api/jobs/submitter_jobs.h"
 #include "api/jobs/team_time_limit.h"
 #include "api/jobs/vault_use.h"
@@ -31,7 +32,6 @@
 #include "server/backups/backup_jobs.h"
 #include "server/updates/rollouts.h"
 #include "state/commands/job.h"
-#include "state/features.h"
 #include "state/queries/network.h"
 #include "wire/free_form.h"
 #include "wire/json.h"
@@ -310,18 +310,6 @@ std::expected<Intake, Response> take_job(
     if (thorough) {
         std::ranges::move(jobspec::ignored_settings(*spec), std::back_inserter(found.warnings));
     }
-    for (model::TaskGroup& group : out.job.task_groups) {
-        // Rejecting it would stop `deploy` from working until an upgrade is finalized.
-        if (group.disconnect && group.disconnect->spare && context.state &&
-            !state::has_replacement_owners(context.state)) {
-            group.disconnect->spare.reset();
-            found.warnings.push_back(fmt::format(
-                "Group \"{}\" gets no spare instances yet: {}, and run the job again.",
-                group.name,
-                state::kRaiseLevelAdvice
-            ));
-        }
-    }
     std::ranges::move(client_warnings, std::back_inserter(found.warnings));
     out.errors = std::move(found.errors);
     if (context.state && count_network_groups(out.job) > 0 &&
@@ -411,34 +399,8 @@ Result<void> check_job_access(
             return std::unexpected(missing_capability(plugins, job.namespace_));
         }
     }
-    return {};
+    return check_ownership(job, context);
 }
-
-namespace {
-
-/// A server that does not know these words would store the job without them, and launch it
-/// otherwise than the others.
-bool comes_after_others(const model::Job& job) {
-    const auto waits = [](const model::Task& task) { return !task.after.empty(); };
-    return model::is_workflow(job) || (job.periodic && !job.periodic->after.empty()) ||
-           std::ranges::any_of(job.task_groups, [&](const model::TaskGroup& group) {
-               return std::ranges::any_of(group.tasks, waits);
-           });
-}
-
-/// Likewise.
-bool is_published(const model::Job& job) {
-    const auto any = [](const std::vector<model::Service>& services) {
-        return std::ranges::any_of(services, [](const auto& one) { return !one.publish.empty(); });
-    };
-    return std::ranges::any_of(job.task_groups, [&](const model::TaskGroup& group) {
-        return any(group.services) || std::ranges::any_of(group.tasks, [&](const auto& task) {
-                   return any(task.services);
-               });
-    });
-}
-
-}  // namespace
 
 Result<void> check_registration(
     const model::Job& job, const model::Job* old, const Context& context
@@ -448,7 +410,7 @@ Result<void> check_registration(
     };
     NL_TRY_VOID(check_submitter_job(job, context));
     NL_TRY_VOID(check_team_time_limit(job, old, context.state));
-    NL_TRY_VOID(check_created_volumes(job, context));
+    NL_TRY_VOID(check_created_volumes(job));
     const model::Namespace* ns = context.state.namespace_(job.namespace_);
     std::vector<std::string> problems;
     if (ns == nullptr) {
@@ -463,42 +425,8 @@ Result<void> check_registration(
             fmt::format("job \"{}\" is in nonexistent node pool \"{}\"", job.id, job.node_pool)
         );
     }
-    if (comes_after_others(job) && !state::workflows_have_runs(context.state)) {
-        problems.push_back(fmt::format(
-            "job \"{}\" is a workflow or has dependencies, which not all servers support; {}",
-            job.id, state::kRaiseLevelAdvice
-        ));
-    }
-    if (job.gang && !state::has_queue_controls(context.state)) {
-        problems.push_back(fmt::format(
-            "job \"{}\" is a gang, which not all servers support; {}", job.id, state::kRaiseLevelAdvice
-        ));
-    }
     if (auto text = dependency_cycle(job, context.state); !text.empty()) {
         problems.push_back(std::move(text));
-    }
-    if (server::uses_rollouts(job) && !state::has_rollouts(context.state)) {
-        problems.push_back(fmt::format(
-            "job \"{}\" uses change_mode \"rollout\", which not all servers support; {}",
-            job.id, state::kRaiseLevelAdvice
-        ));
-    }
-    if (std::ranges::any_of(job.task_groups, jobspec::has_publish_options) && !state::has_publish_options(context.state)) {
-        problems.push_back(fmt::format("job \"{}\" sets options in a publish block, which not all servers support; {}", job.id, state::kRaiseLevelAdvice));
-    }
-    if (std::ranges::any_of(job.task_groups, jobspec::has_forwarding_options) &&
-        !state::has_forwarding_options(context.state)) {
-        problems.push_back(fmt::format(
-            "job \"{}\" sets buffer_requests, rewrite_redirects or allow_preflight, which the "
-            "cluster does not support yet; {}",
-            job.id,
-            state::kRaiseLevelAdvice
-        ));
-    }
-    if (is_published(job) && !state::has_publishing(context.state)) {
-        problems.push_back(fmt::format(
-            "job \"{}\" publishes a service, which not all servers support; {}", job.id, state::kRaiseLevelAdvice
-        ));
     }
     if (server::is_backup_job(job)) {
         // Its task would be given the keys of the store and of all backups.

@@ -17,7 +17,6 @@
 #include "state/commands/array_changes.h"
 #include "state/commands/job.h"
 #include "state/commands/job_amendment.h"
-#include "state/features.h"
 #include "wire/json.h"
 
 namespace nl::api {
@@ -35,9 +34,8 @@ std::shared_ptr<const model::Job> proposed(
     const auto allocs = context.state.allocs_of_job(job.namespace_, job.id);
     const bool amends =
         old != nullptr &&
-        ((state::has_queue_controls(context.state) && state::commands::only_steers(*old, allocs, job)) ||
-         (state::has_item_records(context.state) &&
-          state::commands::resizes_open_steps(context.state.tables(), *old, allocs, job)));
+        (state::commands::only_steers(*old, allocs, job) ||
+         state::commands::resizes_open_steps(context.state.tables(), *old, allocs, job));
     job.version = old != nullptr ? old->version + (amends ? 0 : 1) : 0;
     job.modify_index = next;
     job.job_modify_index = next;

@@ -27,7 +27,6 @@
 #include "state/commands/alloc.h"
 #include "state/commands/eval.h"
 #include "state/commands/job.h"
-#include "state/features.h"
 #include "state/queries/items.h"
 #include "wire/json.h"
 
@@ -239,7 +238,7 @@ Outcome register_with_volumes(
     }
     const auto old = context.state.job(job.namespace_, job.id);
     if (old == nullptr) {
-        drop_default_disk(job, context);
+        drop_default_disk(job);
     }
     NL_TRY_VOID(check_registration(job, old.get(), context));
     NL_TRY_VOID(check_backlog(job, context));
@@ -266,7 +265,7 @@ Outcome register_with_volumes(
     }
     keep_stored_form(job, old.get(), context);
     if (body.keep_results) {
-        NL_TRY_VOID(keep_array_results(job, body.resume ? old.get() : nullptr, context));
+        NL_TRY_VOID(keep_array_results(job, body.resume ? old.get() : nullptr));
     }
     NL_TRY(command.values, attach_value_set(job, old.get(), body.values, context));
     NL_TRY(const auto& admitted, admit_job(job, old.get(), body.policy_override, context));
@@ -309,14 +308,6 @@ Outcome register_with_volumes(
     command.job = std::make_shared<const model::Job>(std::move(job));
     command.keep_versions = context.agent->job_tracked_versions;
     command.resume = body.resume;
-    if (body.resume && old != nullptr && old->status != "dead" && !old->stop &&
-        model::submission_of(*old).is_submitted &&
-        state::feature_level(context.state) < state::kRetryLevel) {
-        more.emplace_back(
-            "the job is still running, and until the upgrade is final its failed items run again "
-            "only if you resume it after its end"
-        );
-    }
     take_submission(body.submission, context.agent->limits.job_source_max, command, more);
     more.insert(more.end(), admitted.begin(), admitted.end());
     std::string warnings = with_warnings(intake.warnings, more);

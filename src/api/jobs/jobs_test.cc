@@ -1,7 +1,6 @@
 #include "api/testing/bodies.h"
 #include "api/testing/cluster_rig.h"
 #include "state/commands/settings.h"
-#include "state/features.h"
 
 #include <gtest/gtest.h>
 
@@ -46,35 +45,6 @@ TEST(Jobs, NobodyChoosesTheParentOfAJob) {
     ASSERT_EQ(rig.ask("PUT", "/v1/jobs", job_json("web", R"(,"ParentID":"other")")).status, 200);
     const Value job = parsed(rig.ask("GET", "/v1/job/web"));
     EXPECT_EQ(*job.as_map()->at("ParentID").as_string(), "");
-}
-
-// An older server would silently drop the unknown fields.
-TEST(Jobs, WhatWaitsForOtherWorkWaitsForAllServersToKnowIt) {
-    ClusterRig rig;
-    const auto batch = [](const std::string& of_job, const std::string& of_task) {
-        return fmt::format(
-            R"({{"Job":{{"ID":"late","Name":"late","Type":"batch","Datacenters":["*"]{},)"
-            R"("TaskGroups":[{{"Name":"g","Tasks":[{{"Name":"a","Driver":"raw_exec",)"
-            R"("Config":{{"command":"/bin/true"}}}},{{"Name":"b","Driver":"raw_exec",)"
-            R"("Config":{{"command":"/bin/true"}}{}}}]}}]}}}})",
-            of_job,
-            of_task
-        );
-    };
-    const std::array jobs{
-        batch(R"(,"Periodic":{"Enabled":true,"After":[{"Name":"job.backup"}]})", ""),
-        batch("", R"(,"After":[{"Name":"a"}])")
-    };
-    for (const std::string& job : jobs) {
-        const Response rejected = rig.ask("PUT", "/v1/jobs", job);
-        EXPECT_NE(rejected.body.find("which not all servers support"), std::string::npos)
-            << rejected.status << " " << rejected.body;
-    }
-    rig.apply_body(state::commands::ClusterMetaSet{.feature_level = state::kFeatureLevel});
-    for (const std::string& job : jobs) {
-        EXPECT_EQ(rig.ask("PUT", "/v1/jobs", job).status, 200);
-        rig.ask("DELETE", "/v1/job/late?purge=true");
-    }
 }
 
 TEST(Jobs, RegisterRefusesWithNomadsTexts) {

@@ -13,7 +13,6 @@
 #include "jobspec/region_copy.h"
 #include "model/answers/job_answers.h"
 #include "server/regions/region_rollout.h"
-#include "state/features.h"
 #include "state/queries/region_jobs.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
@@ -181,14 +180,6 @@ model::RegionJob next_row(
 
 /// A local token must not authorize changes in other regions.
 Result<void> check_reach(const Context& context, const model::RegionJob& row) {
-    if (!state::has_region_jobs(context.state)) {
-        return fail(
-            ErrorCode::Internal,
-            "not all servers in region \"{}\" support multiregion jobs; {}",
-            context.agent->region,
-            state::kRaiseLevelAdvice
-        );
-    }
     // The remaining rules protect other regions.
     const auto is_local = [&](const std::string& name) { return name == context.agent->region; };
     if (!row.audience.empty() && std::ranges::all_of(row.audience, is_local)) {

@@ -12,7 +12,6 @@
 #include "policy/variable_items.h"
 #include "server/runs/predecessors.h"
 #include "state/commands/records.h"
-#include "state/features.h"
 #include "state/queries/continued_work.h"
 #include "wire/json.h"
 
@@ -119,15 +118,7 @@ std::string_view unmet_member_rule(const model::Job& job, const Context& context
     return has_plain_names ? "" : "have the names that `job submit -here` gives it";
 }
 
-Result<void> check_item_resources(const model::Resources& asked, const Context& context) {
-    if ((asked.millicores != 0 || asked.memory_max_mb != 0) &&
-        !state::has_item_cores(context.state)) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "an item cannot have a fraction of a core or MemoryMaxMB yet: {}",
-            state::kRaiseLevelAdvice
-        );
-    }
+Result<void> check_item_resources(const model::Resources& asked) {
     // Otherwise a member could take a node's memory without reserving it, and outside any quota.
     const bool is_limit_near_reservation =
         asked.memory_max_mb >= 0 && (asked.memory_max_mb <= model::kItemMemoryMbMin ||
@@ -141,14 +132,13 @@ Result<void> check_item_resources(const model::Resources& asked, const Context& 
 }
 
 /// Removes the labels and numbers, for which no list of keys can be written, after checking them.
-Result<void> take_labels(StringMap& meta, const Context& context) {
+Result<void> take_labels(StringMap& meta) {
     std::size_t count = 0;
     std::size_t bytes = 0;
     for (const auto& [key, value] : meta) {
         if (!key.starts_with(model::kLabelMetaPrefix)) {
             continue;
         }
-        NL_TRY_VOID(check_controls_level("have labels", context));
         // Administrators' terminals show them.
         const auto is_control = [](unsigned char c) { return c < ' ' && c != '\n' && c != '\t'; };
         if (!is_portable_name(key.substr(model::kLabelMetaPrefix.size())) ||
@@ -172,11 +162,10 @@ Result<void> take_labels(StringMap& meta, const Context& context) {
             kLabelBytesMax
         );
     }
-    std::erase_if(meta, [&](const auto& entry) {
+    std::erase_if(meta, [](const auto& entry) {
         // The state replaces the numbers that a client sends.
         return entry.first.starts_with(model::kLabelMetaPrefix) ||
-               (entry.first == model::kNumbersMeta && state::has_submission_controls(context.state)
-               );
+               entry.first == model::kNumbersMeta;
     });
     return {};
 }
@@ -190,7 +179,6 @@ Result<void> check_new_predecessors(const model::Job& job, const Context& contex
         if (id.empty()) {
             continue;
         }
-        NL_TRY_VOID(check_controls_level("wait for another", context));
         if (++count > kPredecessorsMax) {
             return fail(
                 ErrorCode::InvalidArgument, "a job can wait for at most {} others", kPredecessorsMax
@@ -222,17 +210,7 @@ Result<void> check_new_predecessors(const model::Job& job, const Context& contex
 
 }  // namespace
 
-Result<void> check_controls_level(std::string_view ability, const Context& context) {
-    if (!state::has_submission_controls(context.state)) {
-        return fail(
-            ErrorCode::InvalidArgument, "a job cannot {} yet: {}", ability, state::kRaiseLevelAdvice
-        );
-    }
-    return {};
-}
-
 Result<void> prepare_hold(model::Job& job, const Context& context) {
-    NL_TRY_VOID(check_controls_level("be submitted on hold", context));
     if (!has_user_task(job) || context.state.job(job.namespace_, job.id) != nullptr) {
         return fail(
             ErrorCode::InvalidArgument,
@@ -246,9 +224,7 @@ Result<void> prepare_hold(model::Job& job, const Context& context) {
     return {};
 }
 
-Result<void> keep_array_results(
-    model::Job& job, const model::Job* resumed, const Context& context
-) {
+Result<void> keep_array_results(model::Job& job, const model::Job* resumed) {
     const auto is_submitted_array = [](const model::Job& one) {
         const model::Submission submission = model::submission_of(one);
         return submission.is_submitted && submission.is_array;
@@ -259,35 +235,17 @@ Result<void> keep_array_results(
         );
     }
     state::continue_work(job, *resumed);
-    if (job.meta.contains(state::kContinuedWorkMeta) && !state::has_changed_inputs(context.state)) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "a resumed job cannot have another upload or source of inputs yet: {}",
-            state::kRaiseLevelAdvice
-        );
-    }
     return {};
 }
 
-void drop_default_disk(model::Job& job, const Context& context) {
-    if (!model::submission_of(job).runs_as_submitter || !state::has_array_repairs(context.state)) {
+void drop_default_disk(model::Job& job) {
+    if (!model::submission_of(job).runs_as_submitter) {
         return;
     }
     auto& disk = job.task_groups.front().ephemeral_disk;
     if (disk && disk->size_mb == kDefaultDiskMb) {
         disk->size_mb = 0;
     }
-}
-
-Result<void> check_submitter_level(const Context& context) {
-    if (!state::has_submitter_jobs(context.state)) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "jobs cannot run as their submitter yet: {}",
-            state::kRaiseLevelAdvice
-        );
-    }
-    return {};
 }
 
 Result<void> check_may_submit_here(const Context& context) {
@@ -299,17 +257,10 @@ Result<void> check_may_submit_here(const Context& context) {
             "again"
         );
     }
-    return check_submitter_level(context);
+    return {};
 }
 
 Result<void> check_submitter_job(const model::Job& job, const Context& context) {
-    if (model::submission_of(job).max_failures > 0 && !state::has_array_repairs(context.state)) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "a job cannot have -max-failures yet: {}",
-            state::kRaiseLevelAdvice
-        );
-    }
     const bool is_owned = model::is_member_namespace(job.namespace_);
     if (!is_owned && !has_user_task(job)) {
         return check_new_predecessors(job, context);
@@ -321,7 +272,6 @@ Result<void> check_submitter_job(const model::Job& job, const Context& context) 
             "only a team's members can register jobs that run as them, each in their own namespace"
         );
     }
-    NL_TRY_VOID(check_submitter_level(context));
     if (job.type != "batch" || job.task_groups.size() != 1 ||
         job.task_groups[0].tasks.size() != 1 || !has_user_task(job)) {
         return fail(
@@ -334,7 +284,7 @@ Result<void> check_submitter_job(const model::Job& job, const Context& context) 
         return fail(ErrorCode::InvalidArgument, "a member's job must {}", rule);
     }
     if (const auto& resources = job.task_groups[0].tasks[0].resources) {
-        NL_TRY_VOID(check_item_resources(*resources, context));
+        NL_TRY_VOID(check_item_resources(*resources));
     }
     if (std::ranges::count(job.after, std::string_view(), server::predecessor_id) > 0) {
         return fail(
@@ -348,10 +298,8 @@ Result<void> check_submitter_job(const model::Job& job, const Context& context) 
     if (model::submission_of(job).max_failures > 0) {
         rest.meta.erase(model::kMaxFailuresMeta);
     }
-    if (state::has_changed_inputs(context.state)) {
-        rest.meta.erase(state::kContinuedWorkMeta);
-    }
-    NL_TRY_VOID(take_labels(rest.meta, context));
+    rest.meta.erase(state::kContinuedWorkMeta);
+    NL_TRY_VOID(take_labels(rest.meta));
     return check_submitter_fields("Job", wire::to_value(rest));
 }
 

@@ -10,9 +10,7 @@
 
 namespace nl::api {
 
-/// Errors: InvalidArgument before the upgrade is final.
-Result<void> check_submitter_level(const Context& context);
-/// Errors: those of check_submitter_level, and PermissionDenied with ACLs for anyone but a member.
+/// Errors: PermissionDenied with ACLs for anyone but a member.
 Result<void> check_may_submit_here(const Context& context);
 
 /// A member's namespace takes only such jobs, and only from its owner. With ACLs, no other
@@ -30,17 +28,14 @@ Result<state::VariableRow> seal_environment(
     const model::Job& job, const std::string& environment, const Context& context
 );
 
-/// Fails unless state::has_submission_controls(). `ability` completes "a job cannot".
-Result<void> check_controls_level(std::string_view ability, const Context& context);
-
 /// Checks that the job can be submitted on hold, and makes it a workflow if it is none.
 Result<void> prepare_hold(model::Job& job, const Context& context);
 
 /// Lets `job` continue the work of the submitted array that it resumes, which may be null.
-Result<void> keep_array_results(model::Job& job, const model::Job* resumed, const Context& context);
+Result<void> keep_array_results(model::Job& job, const model::Job* resumed);
 
 /// Removes the default reservation of disk from a new job that runs as its submitter. Its items
 /// write to the user's directory, and a node with a full disk takes no work anyway.
-void drop_default_disk(model::Job& job, const Context& context);
+void drop_default_disk(model::Job& job);
 
 }  // namespace nl::api

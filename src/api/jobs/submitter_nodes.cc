@@ -12,7 +12,6 @@
 #include "sched/feasible/quota_use.h"
 #include "sched/place/submitter_items.h"
 #include "server/evals/queue_report.h"
-#include "state/features.h"
 #include "state/queries/kept_rooms.h"
 #include "state/queries/quotas.h"
 #include "state/queries/trusted_nodes.h"
@@ -160,7 +159,7 @@ void add_batch_capacity(
     const std::int64_t idle_cores =
         cpu.cpu_shares > 0 ? mhz * cpu.total_cpu_cores / cpu.cpu_shares : 0;
     const std::int64_t unreserved_cores = std::ssize(cpu.reservable_cpu_cores) - held.cores;
-    const bool shares_cores = sched::gives_item_cores(context.state, node);
+    const bool shares_cores = sched::gives_item_cores(node);
     for (const model::NodeDeviceResource& device : node.node_resources->devices) {
         if (device.type == "gpu") {
             out.gpus += std::ssize(device.instances);
@@ -169,12 +168,10 @@ void add_batch_capacity(
     }
     out.cores = cpu.total_cpu_cores;
     out.shares_cores = shares_cores;
-    out.has_item_options = state::has_item_cores(context.state) &&
-                           node.attributes.contains(model::kItemCoresAttribute);
-    out.has_item_rows = state::has_array_repairs(context.state) &&
-                        node.attributes.contains(model::kItemRowsAttribute);
-    out.has_proofs = state::has_team_settings(context.state) &&
-                     node.attributes.contains(model::kProofsAttribute);
+    // The commands of 0.7.0 read these three.
+    out.has_item_options = node.attributes.contains(model::kItemCoresAttribute);
+    out.has_item_rows = node.attributes.contains(model::kItemRowsAttribute);
+    out.has_proofs = node.attributes.contains(model::kProofsAttribute);
     out.free_cores = shares_cores ? unreserved_cores : std::min(unreserved_cores, idle_cores);
     out.free_memory_mb = capacity.memory.at(place) - held.sum.memory_mb;
     out.free_disk_mb = capacity.disk.at(place) - held.sum.disk_mb;

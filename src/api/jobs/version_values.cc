@@ -11,7 +11,6 @@
 #include "release/version_values.h"
 #include "server/version_values.h"
 #include "state/commands/job.h"
-#include "state/features.h"
 #include "wire/value_json.h"
 
 #include <charconv>
@@ -24,10 +23,6 @@ namespace {
 constexpr std::size_t kValueSetBytesMax = 64U << 10;
 /// Selects an ID that the registration's evaluation does not have.
 constexpr std::uint64_t kValueSetIdNumber = 7;
-
-bool can_have_value_set(const model::Job& job, const Context& context) {
-    return state::has_version_values(context.state) && !job.multiregion;
-}
 
 server::OpenItems item_opener(const Context& context) {
     return [&context](const state::VariableRow& row) {
@@ -97,7 +92,7 @@ Result<state::VariableRow> seal_value_set(
 }  // namespace
 
 void inherit_value_set(model::Job& job, const model::Job* old, const Context& context) {
-    if (!can_have_value_set(job, context)) {
+    if (job.multiregion) {
         return;
     }
     if (server::value_set_of(context.state, job) != nullptr) {
@@ -117,7 +112,7 @@ Result<Box<state::VariableRow>> attach_value_set(
     model::Job& job, const model::Job* old, const StringMap& values, const Context& context
 ) {
     Box<state::VariableRow> out;
-    if (values.empty() || !can_have_value_set(job, context)) {
+    if (values.empty() || job.multiregion) {
         return out;
     }
     std::size_t bytes = 0;
@@ -161,7 +156,7 @@ Result<Box<state::VariableRow>> attach_value_set(
 void choose_reverted_values(
     model::Job& job, const model::Job& current, bool restores_values, const Context& context
 ) {
-    if (can_have_value_set(job, context) &&
+    if (!job.multiregion &&
         (!restores_values || server::value_set_of(context.state, job) == nullptr)) {
         copy_value_set(&current, job, context);
     }
@@ -194,7 +189,7 @@ Outcome value_changes(const Request& request, const PathValues& path, const Cont
         std::erase_if(names, [&](const std::string& name) { return !then.contains(name); });
     }
     return json_response(wire::write_json(Value::Map{
-        {"Supported", can_have_value_set(*current, context)},
+        {"Supported", !current->multiregion},
         {"HasValues", has_values},
         {"Changed", Value::List(names.begin(), names.end())}
     }));

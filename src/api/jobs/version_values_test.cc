@@ -16,8 +16,8 @@ namespace {
 
 /// Has the job "web", whose version 0 has imported KEY=first.
 struct ValuesRig : testing::ClusterRig {
-    explicit ValuesRig(std::uint64_t level = state::kFeatureLevel) {
-        apply_body(state::commands::ClusterMetaSet{.feature_level = level});
+    ValuesRig() {
+        apply_body(state::commands::ClusterMetaSet{.feature_level = state::kFeatureLevel});
         add_root_key();
         store_key("first");
         EXPECT_EQ(deploy("first", 1).status, 200);
@@ -93,18 +93,6 @@ TEST(VersionValues, AreDeletedWithTheirVersions) {
     EXPECT_EQ(rig.set_count(), 6U);
     rig.ask("DELETE", "/v1/job/web?purge=true");
     EXPECT_EQ(rig.set_count(), 0U);
-}
-
-TEST(VersionValues, WaitForTheFeatureLevelAndThenForAChange) {
-    ValuesRig rig(state::kFeatureLevel - 1);
-    EXPECT_EQ(rig.set_count(), 0U);
-    EXPECT_TRUE(rig.context().state.job("default", "web")->meta.empty());
-    rig.apply_body(state::commands::ClusterMetaSet{.feature_level = state::kFeatureLevel});
-    ASSERT_EQ(rig.deploy("first", 1).status, 200);
-    EXPECT_EQ(rig.context().state.job("default", "web")->version, 0U);
-    ASSERT_EQ(rig.deploy("second", 2).status, 200);
-    ASSERT_EQ(rig.revert(0, ",\"RestoreValues\":true").status, 200);
-    EXPECT_EQ(rig.key(), "second") << "a version from before the upgrade has none to restore";
 }
 
 TEST(VersionValues, AnEarlierCommandLineStillImportsThroughTheVariable) {

@@ -68,7 +68,6 @@ Outcome change_operation(
 Result<model::Operation> new_operation(
     std::string_view type, std::string_view phase, const model::Node* target, const Context& context
 ) {
-    NL_TRY_VOID(check_servers_support(context, "moves, restores and removals"));
     model::Operation out;
     out.id = new_id(context).str();
     out.type = type;

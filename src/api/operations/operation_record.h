@@ -34,7 +34,7 @@ Outcome change_operation(
     AfterOperationWrite then
 );
 
-/// Returns an operation with a new ID. Errors: InvalidArgument if some servers are too old.
+/// Returns an operation with a new ID.
 Result<model::Operation> new_operation(
     std::string_view type, std::string_view phase, const model::Node* target, const Context& context
 );

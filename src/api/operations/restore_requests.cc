@@ -5,7 +5,6 @@
 #include "api/status.h"
 #include "api/volumes/volume_nodes.h"
 #include "server/volumes/volume_location.h"
-#include "state/features.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -22,8 +21,6 @@ Result<void> check_restore_target(const model::Node& node) {
     if (node.status != model::NodeStatus::Ready ||
         node.scheduling_eligibility != model::NodeEligibility::Eligible) {
         problem = "must be ready and eligible to receive volumes";
-    } else if (!node.attributes.contains(protocol::kServesVolumeCalls)) {
-        problem = "has an agent that is too old: upgrade it first";
     } else if (driver == node.drivers.end()) {
         problem = "cannot restore volumes: install restic there";
     } else if (!driver->second.healthy) {
@@ -92,14 +89,6 @@ Result<void> check_volume_is_lost(const model::HostVolume& volume, const Context
             model::to_string(node->status)
         );
     }
-    // Nothing would keep the servers from using the old copy when its node returns.
-    if (!state::has_operations(context.state)) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "some servers are too old for this: {}, or use `node remove -restore-to`",
-            state::kRaiseLevelAdvice
-        );
-    }
     return {};
 }
 
@@ -120,7 +109,7 @@ Result<void> check_volume_restores(
             NL_TRY(const server::OperationList list, stored_operations(context));
             const model::Operation* move = list.last_of_volume(volume->id);
             if (move != nullptr && server::is_running(*move) &&
-                move->target_id == volume->node_id && state::has_operations(context.state)) {
+                move->target_id == volume->node_id) {
                 return fail(
                     ErrorCode::InvalidArgument,
                     "node \"{}\" still has the current data of \"{}\": go back to it with `{}`",

@@ -74,7 +74,6 @@ Result<std::set<std::uint32_t>> named_item_indexes(const Value& body, const mode
 Result<ChosenItems> choose_items(
     const Request& request, const std::string& id, bool needs_array, const Context& context
 ) {
-    NL_TRY_VOID(check_controls_level("have single items cancelled or requeued", context));
     const auto current = context.state.job(namespace_of(request), id);
     if (current == nullptr) {
         return fail(ErrorCode::NotFound, "job not found");

@@ -7,7 +7,6 @@
 #include "api/status.h"
 #include "server/runs/periodic.h"
 #include "state/commands/job.h"
-#include "state/features.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -101,11 +100,6 @@ Outcome backfill(const Request& request, const PathValues& path, const Context& 
                 path[0],
                 job->stop ? "stopped" : "not on a cron schedule"
             )
-        );
-    }
-    if (!state::workflows_have_runs(context.state)) {
-        return text_response(
-            400, fmt::format("not all servers support backfills; {}", state::kRaiseLevelAdvice)
         );
     }
     if (registration_is_closed(context)) {

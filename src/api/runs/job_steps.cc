@@ -17,7 +17,6 @@
 #include "model/runs/submission.h"
 #include "state/commands/children.h"
 #include "state/commands/run.h"
-#include "state/features.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -154,8 +153,7 @@ Outcome pause_run(const Request& request, const PathValues& path, const Context&
     // The only step of a submitted array has already started, so the queue must hold its items.
     const bool holds_items = job != nullptr && model::submission_of(*job).is_submitted &&
                              job->parent_id.empty() && job->task_groups.size() == 1 &&
-                             (ends || job->status != "dead") &&
-                             state::has_item_records(context.state);
+                             (ends || job->status != "dead");
     if (!holds_items) {
         return control(pause, context, "{}");
     }

@@ -4,7 +4,6 @@
 #include "api/handling/writing.h"
 #include "api/status.h"
 #include "state/commands/run.h"
-#include "state/features.h"
 
 #include <algorithm>
 #include <array>
@@ -276,14 +275,6 @@ Outcome record_output_node(const Uuid& node, const Uuid& alloc, const Context& c
     permit.kind = protocol::kStoreOfNodes;
     if (std::ranges::find(run->output_nodes, node) != run->output_nodes.end()) {
         return permit_response(permit);
-    }
-    if (!state::has_node_outputs(context.state)) {
-        return error_response(Error{
-            ErrorCode::Unavailable,
-            fmt::format(
-                "not all servers support storing outputs on nodes; {}", state::kRaiseLevelAdvice
-            )
-        });
     }
     // Record the node before it writes a file, so that every file can be found.
     return propose(

@@ -19,7 +19,6 @@
 #include "server/evals/queue_answers.h"
 #include "server/evals/queue_report.h"
 #include "state/commands/children.h"
-#include "state/features.h"
 #include "state/queries/attempts.h"
 #include "state/queries/items.h"
 #include "state/uses.h"
@@ -331,13 +330,6 @@ Outcome change_next_children(
 Result<void> check_parent(
     const std::string& ns, const std::string& id, const Context& context, bool may_be_purged
 ) {
-    if (!state::has_queue_controls(context.state)) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "not all servers can change a job's children at once; {}",
-            state::kRaiseLevelAdvice
-        );
-    }
     const auto job = context.state.job(ns, id);
     if (job == nullptr && (!may_be_purged || context.state.jobs_of_parent(ns, id).empty())) {
         return fail(ErrorCode::NotFound, "job not found");
@@ -377,10 +369,6 @@ Outcome pause_children(const Request& request, const PathValues& path, const Con
     const auto job = context.state.job(ns, path[0]);
     if (job == nullptr || job->type != "batch" || !is_scheduled(*job)) {
         NL_TRY_VOID(check_parent(ns, path[0], context, false));
-    } else if (!state::has_item_records(context.state)) {
-        return text_response(
-            400, fmt::format("an array cannot be paused yet; {}", state::kRaiseLevelAdvice)
-        );
     }
     NL_TRY(const auto& body, optional_body(request));
     return propose(

@@ -10,7 +10,6 @@
 #include "model/runs/submitter.h"
 #include "server/evals/queue_report.h"
 #include "state/commands/job.h"
-#include "state/features.h"
 
 namespace nl::api {
 namespace {
@@ -46,11 +45,6 @@ Result<void> check_owner_may_extend(
 Outcome set_submission_time_limit(
     const Request& request, const PathValues& path, const Context& context
 ) {
-    if (!state::has_team_settings(context.state)) {
-        return text_response(
-            400, fmt::format("a time limit cannot be changed yet: {}", state::kRaiseLevelAdvice)
-        );
-    }
     const auto old = context.state.job(namespace_of(request), path[0]);
     if (old == nullptr) {
         return text_response(404, "job not found");

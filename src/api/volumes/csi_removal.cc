@@ -8,7 +8,6 @@
 #include "server/volumes/claim_rules.h"
 #include "state/commands/csi.h"
 #include "state/commands/records.h"
-#include "state/features.h"
 
 #include <fmt/format.h>
 
@@ -88,9 +87,6 @@ Outcome forget_volume(const CsiTarget& target, bool force, const Context& contex
     const auto response = [](const Context&, const Applied& applied) -> Outcome {
         return from_leader(write_empty(applied.index));
     };
-    if (!state::has_csi_claims(context.state)) {
-        return propose(commands::CsiVolumeDelete{{{target.ns, target.id}}}, context, response);
-    }
     return propose(commands::CsiVolumeRemove{target.ns, target.id, force}, context, response);
 }
 
@@ -118,7 +114,7 @@ Outcome delete_at_storage(
     const Context& context
 ) {
     NL_TRY(const auto can, controller_of(context, volume.plugin_id));
-    if (!can.supports_create_delete || !state::has_csi_claims(context.state)) {
+    if (!can.supports_create_delete) {
         return csi_failure(fmt::format(
             "plugin does not support deleting volumes; use `nomad-lite volume deregister {}` to "
             "deregister it",
@@ -226,7 +222,7 @@ Outcome force_detach(const CsiTarget& target, const Uuid& node, const Context& c
     if (volume->kept.claims.empty()) {
         add_bare_detach(change, *volume, *known, context);
     }
-    if (change.put.empty() || !state::has_csi_claims(context.state)) {
+    if (change.put.empty()) {
         return write_empty(volume->modify_index);
     }
     return propose(

@@ -14,7 +14,6 @@
 #include "policy/variable_items.h"
 #include "server/volumes/claim_rules.h"
 #include "state/commands/csi.h"
-#include "state/features.h"
 #include "state/queries/csi.h"
 #include "wire/json.h"
 
@@ -453,11 +452,6 @@ Outcome write_volumes(const Request& request, bool creates, const Context& conte
         NL_TRY(const auto& admitted, admit_csi_volume(one.volume, old, overrides, context));
         write->warnings.insert(write->warnings.end(), admitted.begin(), admitted.end());
         write->all.push_back(std::move(one));
-    }
-    if (!state::has_csi_claims(context.state)) {
-        return csi_failure(
-            fmt::format("not all servers support CSI volumes; {}", state::kRaiseLevelAdvice)
-        );
     }
     return write_next(write, context);
 }

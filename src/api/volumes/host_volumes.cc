@@ -12,7 +12,6 @@
 #include "protocol/node_calls.h"
 #include "server/volumes/volume_location.h"
 #include "state/commands/records.h"
-#include "state/features.h"
 #include "state/queries/quota_pool_storage.h"
 #include "state/queries/quota_storage.h"
 #include "wire/json.h"
@@ -469,9 +468,7 @@ Outcome put_host_volume(const Request& request, const Context& context, bool reg
     if (context.state.namespace_(volume.namespace_) == nullptr) {
         return text_response(500, fmt::format("namespace \"{}\" not found", volume.namespace_));
     }
-    // An older leader would never mark the volume as ready.
-    const bool for_restore = bool_member(body, "ForRestore") && volume.id.empty() &&
-                             state::has_volume_moves(context.state);
+    const bool for_restore = bool_member(body, "ForRestore") && volume.id.empty();
     if (for_restore && volume.requested_capabilities.empty()) {
         offer_all_access_modes(volume);
     }

@@ -9,7 +9,6 @@
 #include "model/docker_volumes.h"
 #include "sched/feasible/docker_volume_nodes.h"
 #include "server/volumes/volume_location.h"
-#include "state/features.h"
 
 #include <algorithm>
 #include <optional>
@@ -175,8 +174,8 @@ Result<std::optional<DockerData>> docker_volume_source(
         node.status != model::NodeStatus::Ready                     ? "is not ready"
         : !node.attributes.contains(model::kDockerVolumesAttribute) ? "needs its agent upgraded"
         : data.path.empty() ? "does not report it (nodes report new volumes within a minute)"
-        : !data.is_own && !node.attributes.contains("driver.docker.volumes.enabled")
-            ? "needs volumes { enabled = true } in its docker plugin to hand it over"
+        : !data.is_own && !hands_over_docker_volumes(node, context)
+            ? "hands it over only to a job that a management token registers"
             : nullptr;
     if (problem != nullptr) {
         return fail(
@@ -478,9 +477,7 @@ Outcome take_over_or_create(
     );
 }
 
-const char* created_volume_problem(
-    const model::Job& job, const model::VolumeRequest& request, const Context& context
-) {
+const char* created_volume_problem(const model::Job& job, const model::VolumeRequest& request) {
     const auto is_name_character = [](char c) {
         return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
                c == '_' || c == '-' || c == '.';
@@ -495,18 +492,16 @@ const char* created_volume_problem(
         !std::ranges::all_of(request.source, is_name_character)) {
         return "with create, source may have at most 200 letters, digits, \"_\", \"-\" and \".\"";
     }
-    return state::has_job_volumes(context.state) ? nullptr
-                                                 : "create needs all servers to be upgraded";
+    return nullptr;
 }
 
 }  // namespace
 
-Result<void> check_created_volumes(const model::Job& job, const Context& context) {
+Result<void> check_created_volumes(const model::Job& job) {
     std::size_t count = 0;
     for (const model::TaskGroup& group : job.task_groups) {
         for (const auto& [label, request] : group.volumes) {
-            const char* problem =
-                request.create ? created_volume_problem(job, request, context) : nullptr;
+            const char* problem = request.create ? created_volume_problem(job, request) : nullptr;
             if (problem != nullptr) {
                 return fail(ErrorCode::InvalidArgument, "volume \"{}\": {}", label, problem);
             }

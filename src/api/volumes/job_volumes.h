@@ -14,7 +14,7 @@
 namespace nl::api {
 
 /// Rejects a `create` that cannot take effect.
-Result<void> check_created_volumes(const model::Job& job, const Context& context);
+Result<void> check_created_volumes(const model::Job& job);
 
 /// Whether the request needs no host_volume policy: it can reach only a volume that a job of the
 /// namespace has created, or that this job has already.

@@ -231,11 +231,6 @@ Outcome call_node_for_item(
     if (node == nullptr) {
         return text_response(400, fmt::format("node {} is no longer in the cluster", node_id));
     }
-    if (!node->attributes.contains(protocol::kServesVolumeCalls)) {
-        return text_response(
-            400, fmt::format("the agent of node \"{}\" is too old: upgrade it first", node->name)
-        );
-    }
     WaitNode wait;
     wait.node = node->id;
     wait.request = std::move(request);

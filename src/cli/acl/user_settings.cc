@@ -22,10 +22,7 @@ Result<int> run_user_settings(Context& context, Api& api) {
             change[field] = Value::List(entries.begin(), entries.end());
         }
     }
-    NL_TRY_OR(Value response, api.find({"submitter", "settings"}), "Error reading the settings");
-    if (response.is_null()) {
-        return failure("the servers are too old for a team's settings: upgrade them");
-    }
+    NL_TRY_OR(Value response, api.get({"submitter", "settings"}), "Error reading the settings");
     if (!change.empty()) {
         NL_TRY_VOID_OR(
             api.put({"submitter", "settings"}, {}, std::move(change)), "Error changing the settings"

@@ -92,18 +92,9 @@ public:
             return {end.error().message, end.error().code == ErrorCode::Unavailable};
         }
         if (const std::int64_t status = end->refused.status; status != 0) {
-            // The allocation was found a moment ago, so it is the route that an agent does not
-            // know.
-            const bool is_unknown = status == 404 || status == 405 || status == 501;
             return {
-                is_unknown
-                    ? fmt::format(
-                          "the servers are too old for this command, or the allocation is gone "
-                          "({})",
-                          end->refused.body
-                      )
-                    : fmt::format("Unexpected response code: {} ({})", status, end->refused.body),
-                !is_unknown && status >= 500
+                fmt::format("Unexpected response code: {} ({})", status, end->refused.body),
+                status >= 500 && status != 501
             };
         }
         return {

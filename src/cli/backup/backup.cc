@@ -119,21 +119,9 @@ Result<WallTime> parse_restore_time(std::string text) {
     return parse_rfc3339(text);
 }
 
-/// Older servers ignore the fields that they do not know.
-Result<void> check_servers_know_databases(Api& api, const std::string& name, const Query& query) {
-    NL_TRY(const Value status, api.find_if_allowed({"volume", "backup", name}, query));
-    if (!status.is_null() && Doc(status)["RestorableTime"].is_null()) {
-        return failure("the servers are too old for this setting: upgrade them first");
-    }
-    return {};
-}
-
 Result<void> set_backup_schedule(
     Context& context, Api& api, const std::string& name, const Query& query, const Value& plan
 ) {
-    if (!Doc(plan)["Database"].text().empty() || !Doc(plan)["TestSchedule"].text().empty()) {
-        NL_TRY_VOID(check_servers_know_databases(api, name, query));
-    }
     NL_TRY_VOID(api.put({"volume", "backup", name, "schedule"}, query, plan));
     NL_TRY(const Value response, api.get({"volume", "backup", name}, query));
     const Doc status(response);
@@ -280,7 +268,6 @@ Result<Value::Map> backup_selection(const Context& context) {
 
 Result<int> set_file_by_file(const Context& context, Api& api, const std::string& name) {
     const bool accepts = context.on("file-by-file");
-    NL_TRY_VOID_OR(check_servers_know_files(api, name, backup_query(context)), "Error");
     NL_TRY_VOID_OR(
         api.put(
             {"volume", "backup", name, "settings"},
@@ -508,11 +495,6 @@ Result<int> run_volume_restore(Context& context, Api& api) {
     const bool is_lost = context.flags().given("to") || context.on("cancel");
     if (context.on("create") && !is_lost) {
         NL_TRY_OR(name, create_restore_volume(context, api), "Error creating volume \"{}\"", name);
-    }
-    if (body.contains("TargetTime")) {
-        NL_TRY_VOID_OR(
-            check_servers_know_databases(api, name, backup_query(context)), "Error restoring"
-        );
     }
     if (is_lost) {
         return restore_lost_volume(context, api, std::move(body));

@@ -27,11 +27,7 @@ Result<Value> start_path_job(
     const Context& context, Api& api, const ApiPath& route, const Query& query, Value::Map request
 ) {
     request["Path"] = context.text("path");
-    auto started = api.put(route, query, std::move(request));
-    if (!started && started.error().code == ErrorCode::NotFound) {
-        NL_TRY_VOID(check_servers_know_files(api, context.argument(0), query));
-    }
-    return started;
+    return api.put(route, query, std::move(request));
 }
 
 /// A failed job would stay in `top`, although its error was just printed, and nothing is broken.
@@ -167,14 +163,6 @@ Result<int> restore_to_directory(
 }
 
 }  // namespace
-
-Result<void> check_servers_know_files(Api& api, const std::string& name, const Query& query) {
-    NL_TRY(const Value status, api.find_if_allowed({"volume", "backup", name}, query));
-    if (!status.is_null() && Doc(status)["FileByFile"].is_null()) {
-        return failure("the servers are too old for this flag: upgrade them first");
-    }
-    return {};
-}
 
 Result<int> list_backup_files(Context& context, Api& api, const Query& query, Value::Map request) {
     NL_TRY_OR(

@@ -52,9 +52,6 @@ Result<int> run_store_verify(Context& context, Api& api) {
     }
     const ApiPath path{"operator", "store", "verification"};
     const auto status = change.empty() ? api.get(path) : api.put(path, {}, std::move(change));
-    if (!status && status.error().code == ErrorCode::NotFound) {
-        return failure("The servers are too old to verify backups in turn: upgrade them first");
-    }
     NL_TRY_VOID_OR(status, "Error");
     print_verification(context, *status);
     if (context.on("now")) {

@@ -34,18 +34,10 @@ Result<int> show_page_to_member(Context& context, Api& api, const std::string& p
         return 0;
     }
     const Result<Value> made = api.put({"submitter", "sign-in"});
-    if (!made && made.error().code == ErrorCode::NotFound) {
-        return failure("Members cannot sign in yet: ask an administrator to upgrade the servers");
-    }
     if (!made) {
         return failure("Could not get a sign-in link: {}", made.error().message);
     }
     const Doc grant(*made);
-    if (grant["Code"].text().empty()) {
-        return failure(
-            "Members cannot sign in yet: ask an administrator to upgrade this machine's agent"
-        );
-    }
     // A fragment is sent to no server, so the code reaches no log.
     const std::string secret_link = fmt::format("{}#sign-in={}", link, grant["Code"].text());
     if (context.on("show-url")) {

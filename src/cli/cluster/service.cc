@@ -91,7 +91,6 @@ Result<std::string> whole_service_name(Context& context, Api& api) {
 
 /// Returns the service's address on the private network for each namespace in which it has one.
 std::map<std::string, std::string> private_service_addresses(Api& api, const std::string& name) {
-    // Older servers do not have this route.
     const Value network = api.get_for_display({"network"});
     std::map<std::string, std::string> out;
     for (const Doc service : Doc(network)["Services"].list()) {

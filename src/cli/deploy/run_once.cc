@@ -365,14 +365,6 @@ public:
         if (interrupt) {
             interrupt->watch(context_, id_);
         }
-        NL_TRY_OR(
-            const Value stored, api_.get({"job", id_}), "the job {} may still be running", id_
-        );
-        if (Doc(stored)["ParentID"].text().empty()) {
-            return cancel(
-                "the servers are too old to run a command with the job's secrets; upgrade them"
-            );
-        }
         Wait wait(context_.env(), &api_, {.subject = "job " + id_, .outage = kOneOffServerTimeout});
         while (true) {
             wait.next_round();

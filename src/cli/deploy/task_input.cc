@@ -128,10 +128,7 @@ std::optional<InputFailure> send_task_input(
     }
     // Any other code means that the command has stopped reading, which is its own decision.
     if (*code == kNotExecutable || *code == kNotFound) {
-        return InputFailure{
-            is_docker_task(task) ? "the node is too old for -i"
-                                 : "the task lacks /bin/sh, mkfifo or cat"
-        };
+        return InputFailure{"the task lacks /bin/sh, mkfifo or cat"};
     }
     return std::nullopt;
 }

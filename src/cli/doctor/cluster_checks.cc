@@ -7,6 +7,7 @@
 #include "cli/cluster/rotate_ca.h"
 #include "cli/doctor/kept_files.h"
 #include "cli/doctor/port_probe.h"
+#include "cli/doctor/refusals.h"
 #include "cli/doctor/static_ports.h"
 #include "cli/output/problem_view.h"
 #include "cli/requests/wait.h"
@@ -240,7 +241,6 @@ private:
 
     void check_backup_consistency() {
         const auto api = context_.api();
-        // Servers of earlier releases lack this route.
         const auto volumes = api ? (*api)->find_if_allowed({"operator", "store", "inconsistent"})
                                  : std::unexpected(api.error());
         if (!volumes) {
@@ -270,15 +270,44 @@ private:
         }
     }
 
+    void check_defaults(const Value& node) {
+        const auto api = context_.api();
+        // Without a configuration, the agent that responds is not the one that `config_` describes.
+        if (!api || !config_.data_dir) {
+            return;
+        }
+        const auto needs = node.is_null() ? api::JobNeeds() : needs_on_this_machine(**api, config_, *config_.data_dir, node);
+        if (!needs) {
+            report_.skipped.push_back(fmt::format("what the registered jobs need ({})", needs.error().message));
+        }
+        std::ranges::move(
+            refusals_on_this_machine(config_, *config_.data_dir, {.needs = needs.value_or(api::JobNeeds())}),
+            std::back_inserter(report_.problems)
+        );
+        const Value settings = (*api)->get_for_display({"cluster", "settings"});
+        if (!Doc(settings)["Settings"]["docker"]["volumes"].flag()) {
+            return;
+        }
+        const auto all = jobs_that_may_start(**api).and_then([](const auto& jobs) { return needs_on_node(jobs, Value()); });
+        if (all && !all->kinds.contains(fmt::format("{} docker", api::need::kHostPath))) {
+            report_.problems.push_back(
+                {"docker-volumes",
+                 "The setting docker.volumes lets every job mount the nodes' files, and no registered job needs it.",
+                 "nomad-lite cluster settings set docker.volumes=false"}
+            );
+        }
+    }
+
     void check_nodes() {
         const Value self = get({"agent", "self"}).value_or(Value());
         const std::string local = Doc(self)["stats"]["client"]["node_id"].text();
         local_node_ = local;
-        if (!local.empty()) {
-            check_local_node(get_or_skip({"node", local}, "this node's status"));
-        } else if (const Value node = read_node_with_its_secret(); !node.is_null()) {
-            check_local_node(node);
+        const Value own = local.empty() ? read_node_with_its_secret()
+                                        : get_or_skip({"node", local}, "this node's status");
+        if (!own.is_null()) {
+            check_local_node(own);
         }
+        check_defaults(own);
         const Value nodes = get_or_skip({"nodes"}, "drivers and the ports of other nodes");
         std::size_t count = 0;
         for (const Doc stub : Doc(nodes).list()) {

@@ -28,19 +28,6 @@ Result<CommandTarget> resolve_switched_job(
     return target;
 }
 
-Result<Value> put_switch(
-    Api& api, std::string_view route, const std::string& job, const Value& body
-) {
-    Result<Value> response = api.put({route, "job", job}, {}, body);
-    if (!response && response.error().code == ErrorCode::NotFound) {
-        NL_TRY(const Value found, api.find({"job", job}));
-        if (!found.is_null()) {
-            return failure("the servers are too old for this command; upgrade them");
-        }
-    }
-    return response;
-}
-
 /// Returns the job's status once every node that responds has applied the change.
 Result<Value> await_maintenance_change(const Context& context, Api& api, const std::string& job) {
     Value status;
@@ -83,7 +70,9 @@ Result<int> switch_maintenance(Context& context, Api& api, bool closes) {
         resolve_switched_job(context, api, closes ? "Closing" : "Opening")
     );
     NL_TRY_VOID_OR(
-        put_switch(api, "maintenance", target.id, Value::Map{{"End", !closes}, {"Page", page}}),
+        api.put(
+            {"maintenance", "job", target.id}, {}, Value::Map{{"End", !closes}, {"Page", page}}
+        ),
         "Error turning maintenance mode {}",
         closes ? "on" : "off"
     );
@@ -127,10 +116,9 @@ Result<int> switch_schedule(Context& context, Api& api, bool suspends) {
     );
     NL_TRY_OR(
         const Value response,
-        put_switch(
-            api,
-            "suspension",
-            target.id,
+        api.put(
+            {"suspension", "job", target.id},
+            {},
             Value::Map{{"End", !suspends}, {"Until", until.is_zero() ? "" : to_rfc3339(until)}}
         ),
         "Error {} the schedule",

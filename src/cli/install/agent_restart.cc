@@ -5,7 +5,10 @@
 #include "agent/fatal_error.h"
 #include "agent/feature_level.h"
 #include "base/strings.h"
+#include "cli/doctor/refusals.h"
 #include "cli/install/local_server.h"
+#include "cli/output/problem_view.h"
+#include "cli/install/old_releases.h"
 #include "cli/requests/quorum.h"
 #include "cli/requests/wait.h"
 #include "drivers/processes/run_program.h"
@@ -13,6 +16,7 @@
 #include "install/first_config.h"
 #include "install/previous_program.h"
 #include "io/files.h"
+#include "model/oldest_release.h"
 
 #include <fmt/ranges.h>
 
@@ -35,7 +39,7 @@ constexpr Duration kLevelQueryTimeout = seconds(30);
 std::int64_t feature_level_of(const std::string& program) {
     const auto result =
         drivers::run_program({program, "install", "-print-feature-level"}, kLevelQueryTimeout);
-    std::int64_t level = agent::feature_levels().silent_programs;
+    std::int64_t level = 0;
     if (result && result->exit_code == 0) {
         const std::string_view text = strings::trim(result->output);
         std::from_chars(text.data(), text.data() + text.size(), level);
@@ -134,7 +138,60 @@ Result<void> AgentRestart::check_quorum() const {
     );
 }
 
+Result<void> AgentRestart::check_defaults() const {
+    const auto api = connect();
+    if (!api) {
+        return {};
+    }
+    const Value node = own_node();
+    Result<api::JobNeeds> needs;
+    if (context_->flags().given("needs")) {
+        needs = base64_decode(context_->text("needs")).and_then([](const Bytes& bytes) { return decode<api::JobNeeds>(bytes); });
+    } else if (!node.is_null()) {
+        needs = needs_on_this_machine(**api, *config_, data_dir_, node);
+    }
+    // A cluster that cannot answer may need the new program as its repair.
+    if (!needs) {
+        context_->ui().warn(fmt::format(
+            "Did not check what the registered jobs need: {}. `cluster upgrade` and `doctor` do.",
+            needs.error().message
+        ));
+    }
+    const auto refusals = refusals_on_this_machine(
+        *config_,
+        data_dir_,
+        {.needs = needs.value_or(api::JobNeeds()), .problems = problems_of_node(node, Value(), Value()), .is_upgrade = true}
+    );
+    print_problems(context_->ui(), refusals);
+    if (refusals.empty() || context_->on("force")) {
+        return {};
+    }
+    return failure(
+        "this program's defaults would refuse what is listed above. Add those lines to a file in "
+        "{}, or accept the refusals with -force",
+        machine_->at(install::kConfigDirectory)
+    );
+}
+
+Result<void> AgentRestart::check_releases() const {
+    const auto api = connect();
+    if (!api) {
+        return {};
+    }
+    // An agent that cannot answer may need the new program as its repair.
+    NL_TRY_VOID(check_server_releases((*api)->get_for_display({"agent", "members"})));
+    return install::is_server(*config_) ? check_node_releases(**api) : Result<void>();
+}
+
 Result<void> AgentRestart::check_feature_level() const {
+    const std::int64_t supported = feature_level_of(machine_->at(install::kPreviousProgram));
+    if (std::cmp_less(supported, agent::lowest_feature_level())) {
+        return failure(
+            "the previous program does not run, or is older than {}; to return to such a release, "
+            "restore a backup that it has made",
+            model::kOldestRelease
+        );
+    }
     const auto api = connect();
     if (!install::is_server(*config_) || !api) {
         return {};
@@ -142,7 +199,6 @@ Result<void> AgentRestart::check_feature_level() const {
     // If the level is unknown, a program that cannot read the state fails to start, and is undone.
     const auto status = (*api)->probe({"operator", "upgrade"});
     const std::int64_t used = status ? Doc(*status)["FeatureLevel"].integer() : 0;
-    const std::int64_t supported = feature_level_of(machine_->at(install::kPreviousProgram));
     if (used > supported) {
         return failure(
             "the upgrade is final: the cluster uses feature level {}, and the previous program "
@@ -312,7 +368,6 @@ Result<void> AgentRestart::run() const {
         return failure("{}", why);
     }
     NL_TRY_VOID(install::restore_program_set_aside(*machine_));
-    NL_TRY_VOID(service_->remove_unsupported_tasks_unit());
     Result<void> returned = restart();
     if (returned) {
         returned = wait_until_as_before();

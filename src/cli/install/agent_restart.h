@@ -22,7 +22,13 @@ public:
     bool runs_other_program() const;
     /// Fails if the other servers have no quorum without this one, unless -force is set.
     Result<void> check_quorum() const;
-    /// Fails if the previous program cannot read the cluster's state.
+    /// Fails if the running agent's cluster has a server that this program cannot work with, or a
+    /// ready node that this server would reject.
+    Result<void> check_releases() const;
+    /// Prints what this program's defaults would refuse on this machine. Fails if there is
+    /// anything, unless -force is set.
+    Result<void> check_defaults() const;
+    /// Fails if the previous program is too old for the cluster or its state.
     Result<void> check_feature_level() const;
 
     /// Restarts the agent without draining it. If a program was set aside

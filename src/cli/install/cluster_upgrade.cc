@@ -4,6 +4,8 @@
 #include "base/shell_quote.h"
 #include "base/strings.h"
 #include "cli/context.h"
+#include "cli/doctor/refusals.h"
+#include "cli/install/old_releases.h"
 #include "crypto/hash.h"
 #include "drivers/processes/run_program.h"
 #include "install/agent_files.h"
@@ -61,7 +63,7 @@ constexpr const char* kAsRootScript =
     R"SH(if [ "$(id -u)" = 0 ]; then exec "$@"; else exec sudo -n "$@"; fi)SH";
 
 struct UpgradeTarget {
-    enum class Role : unsigned char { Follower, Leader, Node };
+    enum class Role : unsigned char { OutdatedNode, Follower, Leader, Node };
 
     Role role{};
     std::string name;
@@ -69,14 +71,17 @@ struct UpgradeTarget {
     /// The ID of the server, or else of the node.
     std::string id;
     bool is_down{};
+    /// The machine's node in the API's form, or null.
+    Value node{};
 };
 
 /// Returns the machines in the order of an upgrade: servers before nodes, and the leader last of
 /// them, so that there is only one election. A server also refuses a rollback that is too late,
-/// before any node has changed.
+/// before any node has changed. Nodes that the new servers would reject come first of all.
 Result<std::vector<UpgradeTarget>> upgrade_targets(Api& api) {
     NL_TRY(const Value raft, api.get({"operator", "raft", "configuration"}));
     NL_TRY(const Value members, api.get({"agent", "members"}));
+    NL_TRY_VOID(check_server_releases(members));
     NL_TRY(const Value nodes, api.get({"nodes"}));
     std::vector<UpgradeTarget> out;
     for (const Doc server : Doc(raft)["Servers"].list()) {
@@ -94,18 +99,21 @@ Result<std::vector<UpgradeTarget>> upgrade_targets(Api& api) {
         }
         out.push_back(std::move(one));
     }
-    const std::vector<UpgradeTarget> servers = out;
     for (const Doc node : Doc(nodes).list()) {
         const std::string name = node["Name"].text();
         NL_TRY(const Value details, api.get({"node", node["ID"].text()}));
         const std::string server = Doc(details)["Meta"]["nomad_lite.server_id"].text();
-        if (std::ranges::count(servers, server, &UpgradeTarget::id) == 0) {
+        if (const auto same = std::ranges::find(out, server, &UpgradeTarget::id); same != out.end()) {
+            same->node = details;
+        } else {
             out.push_back(
-                {UpgradeTarget::Role::Node,
+                {is_outdated_node(details) ? UpgradeTarget::Role::OutdatedNode
+                                           : UpgradeTarget::Role::Node,
                  name,
                  node["Address"].text(),
                  node["ID"].text(),
-                 node["Status"].text() == "down"}
+                 node["Status"].text() == "down",
+                 details}
             );
         }
     }
@@ -114,8 +122,9 @@ Result<std::vector<UpgradeTarget>> upgrade_targets(Api& api) {
 }
 
 bool is_this_machine(const UpgradeTarget& target) {
-    const std::string file =
-        target.role == UpgradeTarget::Role::Node ? "/client/client-id" : "/server/id";
+    const bool is_server =
+        target.role == UpgradeTarget::Role::Follower || target.role == UpgradeTarget::Role::Leader;
+    const std::string file = is_server ? "/server/id" : "/client/client-id";
     if (::geteuid() == 0) {
         return install::read_first_line(install::kInstalledData + file) == target.id;
     }
@@ -195,10 +204,31 @@ Result<void> check_host_flags(const Context& context, const std::vector<UpgradeT
     return {};
 }
 
-/// Version 0.2.0 has no such route, and nothing to finalize.
 Value upgrade_status(const Context& context) {
     const auto api = context.open_api();
     return api ? (*api)->get_for_display({"operator", "upgrade"}) : Value();
+}
+
+/// Lets each machine list what the new defaults would refuse there, before any of them changes.
+Result<void> check_machines(
+    const Context& context, Api& api, const std::vector<UpgradeTarget>& targets, const std::vector<std::string>& words
+) {
+    NL_TRY(const auto jobs, jobs_that_may_start(api));
+    std::vector<std::string> failed;
+    for (const UpgradeTarget& target : targets) {
+        if (target.is_down) {
+            continue;
+        }
+        NL_TRY(const api::JobNeeds needs, needs_on_node(target.node.is_null() ? std::vector<model::Job>() : jobs, target.node));
+        std::vector<std::string> check = words;
+        check.insert(check.end(), {"-check", "-needs=" + base64_encode(encode(needs))});
+        context.line("Checking {}", target.name);
+        if (const auto done = run_on_machine(command_for(context, target, check), true); !done) {
+            failed.push_back(fmt::format("{} ({})", target.name, done.error().message));
+        }
+    }
+    return failed.empty() ? Result<void>()
+                          : failure("nothing was changed, because the check failed on {}", join(failed, ", "));
 }
 
 Result<void> change_machines(Context& context, bool rolls_back) {
@@ -215,6 +245,8 @@ Result<void> change_machines(Context& context, bool rolls_back) {
     };
     if (context.on("force")) {
         words.emplace_back("-force");
+    } else if (!rolls_back) {
+        NL_TRY_VOID(check_machines(context, *api, targets, words));
     }
     if (rolls_back &&
         std::ranges::count(targets, UpgradeTarget::Role::Follower, &UpgradeTarget::role) > 0) {
@@ -225,23 +257,28 @@ Result<void> change_machines(Context& context, bool rolls_back) {
     std::vector<std::string> skipped;
     std::size_t number = 0;
     for (const UpgradeTarget& target : targets) {
+        // A node that the servers reject counts as down, although its machine runs.
+        const bool skips =
+            target.is_down && (rolls_back || target.role != UpgradeTarget::Role::OutdatedNode);
         context.line(
             "==> [{}/{}] {} {} ({})",
             ++number,
             targets.size(),
-            target.is_down ? "Skipping"
-            : rolls_back   ? "Rolling back"
-                           : "Upgrading",
+            skips        ? "Skipping"
+            : rolls_back ? "Rolling back"
+                         : "Upgrading",
             target.name,
-            target.is_down ? "down" : target.address
+            skips ? "down" : target.address
         );
-        if (target.is_down) {
+        if (skips) {
             skipped.push_back(target.name);
             continue;
         }
         const auto done = run_on_machine(command_for(context, target, words), !rolls_back);
         has_changed = has_changed || done.value_or(false);
-        if (!done) {
+        if (!done && target.is_down) {
+            skipped.push_back(target.name);
+        } else if (!done) {
             return failure(
                 "stopped at {}: {}. The machines after it are unchanged. Run this command again to "
                 "continue{}",
@@ -266,20 +303,8 @@ Result<void> change_machines(Context& context, bool rolls_back) {
 
 Result<int> finalize_upgrade(Context& context) {
     NL_TRY(Api* const api, context.api());
-    NL_TRY_OR(
-        const Value before,
-        api->find_if_allowed({"operator", "upgrade"}),
-        "Error finalizing the upgrade"
-    );
     const auto status = api->put({"operator", "upgrade", "finalize"});
-    if (!status) {
-        return failure(
-            "Error finalizing the upgrade: {}",
-            status.error().code == ErrorCode::NotFound
-                ? "the leader runs an earlier version; run `nomad-lite cluster upgrade` first"
-                : status.error().message
-        );
-    }
+    NL_TRY_VOID_OR(status, "Error finalizing the upgrade");
     // An earlier leader finalizes its own level, and reports that as a success.
     const auto own_level = static_cast<std::int64_t>(agent::highest_feature_level());
     std::vector<std::string> behind;
@@ -301,13 +326,6 @@ Result<int> finalize_upgrade(Context& context) {
         "lower one",
         Doc(*status)["FeatureLevel"].integer()
     );
-    if (!before.is_null() &&
-        Doc(before)["FeatureLevel"].integer() < agent::feature_levels().spares) {
-        context.ui().warn(
-            "Jobs that were registered before now have no spare instances. Deploy or run those "
-            "with spare = true again."
-        );
-    }
     return 0;
 }
 
@@ -354,7 +372,11 @@ void add_cluster_upgrade_command(Registry& registry) {
         .example("cluster upgrade -finalize")
         .bool_flag("rollback", "Return the machines that run this program to their previous one.")
         .bool_flag("finalize", "Enable the new features now, which makes the upgrade final.")
-        .bool_flag("force", "Restart a server even if the cluster loses its quorum meanwhile.")
+        .bool_flag(
+            "force",
+            "Upgrade even if the new defaults would refuse something, or if the cluster loses its "
+            "quorum while a server restarts."
+        )
         .text_flag("ssh-user", "The user to log in as. Defaults to ssh's configuration.")
         .list_flag("ssh-option", "An option for `ssh -o`, such as Port=2222. May be repeated.")
         .list_flag(

@@ -191,7 +191,6 @@ Result<void> roll_back(const Context& context, const install::Machine& machine) 
     NL_TRY_VOID(install::set_program_aside(machine));
     NL_TRY_VOID(install::install_previous_program(machine));
     NL_TRY_VOID(bring_up(context, machine, service, restart, true));
-    NL_TRY_VOID(service.remove_unsupported_tasks_unit());
     return install::remove_kept_programs(machine);
 }
 
@@ -226,6 +225,9 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
         context.error("nomad-lite: {}", why);
         return {};
     }
+    if (context.on("check")) {
+        return AgentRestart(context, machine, service, found->merged).check_defaults();
+    }
     NL_TRY_VOID(check_can_restart(context, service));
     NL_TRY_VOID(check_team_setup(context, *found));
     NL_TRY_VOID(check_slurm_flag(context, machine));
@@ -239,7 +241,10 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
     const bool is_outdated = is_upgrade || by_package || restart.runs_other_program() ||
                              install::has_unconfirmed_program(machine);
     if (is_outdated && !context.on("no-start")) {
-        const Result<void> safe = restart.check_quorum();
+        const Result<void> safe =
+            restart.check_releases()
+                .and_then([&] { return restart.check_defaults(); })
+                .and_then([&] { return restart.check_quorum(); });
         if (!safe && by_package) {
             // A package's script cannot take a flag, and must not fail.
             context.error(
@@ -417,6 +422,7 @@ Result<int> run_stop_tasks(Context& context) {
 std::vector<FlagSpec> hidden_install_flags() {
     std::vector<FlagSpec> out{
         bool_flag("restart", "Fail unless a service manager can restart the agent."),
+        text_flag("needs", "What the registered jobs ask of this node, in Base64."),
         bool_flag("print-feature-level", "Print the highest feature level of this program.")
     };
     for (FlagSpec& flag : out) {
@@ -470,11 +476,13 @@ void add_install_commands(Registry& registry) {
         .bool_flag(
             "no-node", "Install only a server, which runs no tasks and does not run as root."
         )
+        .bool_flag("check", "Only list what this program's defaults would refuse on this machine.")
         .bool_flag("no-start", "Neither enable nor start the service.")
         .bool_flag("rollback", "Return to the program that the last upgrade replaced.")
         .bool_flag(
             "force",
-            "Restart a server even if the cluster loses its quorum meanwhile. With -restore, stop "
+            "Upgrade even if the new defaults would refuse something, or if the cluster loses its "
+            "quorum while a server restarts. With -restore, stop "
             "the databases of an original cluster that still runs."
         )
         .flags(hidden_install_flags())

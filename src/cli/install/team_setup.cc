@@ -1,8 +1,6 @@
 #include "cli/install/team_setup.h"
 
 #include "agent/config/features/managed_settings.h"
-#include "agent/feature_level.h"
-#include "cli/install/local_server.h"
 #include "cli/requests/wait.h"
 #include "drivers/submitter/team.h"
 #include "install/agent_files.h"
@@ -11,28 +9,6 @@
 #include "wire/value_json.h"
 
 namespace nl::cli {
-namespace {
-
-/// Only a running server can tell. Elsewhere, `user trust` and submissions report it.
-Result<void> check_team_level(const Context& context, const agent::Config& config) {
-    const auto agent = install::running_agent(config.data_dir.value_or(""));
-    if (!agent || !install::is_server(config)) {
-        return {};
-    }
-    NL_TRY(const auto api, connect_to_server(context.env(), config, agent->http_address));
-    NL_TRY_OR(
-        const Value status, api->find({"operator", "upgrade"}), "cannot read the feature level"
-    );
-    if (Doc(status)["FeatureLevel"].integer() < agent::feature_levels().submitter_jobs) {
-        return failure(
-            "-users needs a finished upgrade: upgrade all servers, then run `nomad-lite cluster "
-            "upgrade -finalize`"
-        );
-    }
-    return {};
-}
-
-}  // namespace
 
 Result<void> check_team_setup(const Context& context, const install::FoundConfig& found) {
     const std::string group = context.text("users");
@@ -50,7 +26,7 @@ Result<void> check_team_setup(const Context& context, const install::FoundConfig
     if (is_configured ? !install::is_node(found.merged) : context.on("no-node")) {
         return failure("-users is for a machine that runs tasks, but this one is only a server");
     }
-    return found.merged.managed_tls ? check_team_level(context, found.merged) : Result<void>();
+    return {};
 }
 
 Result<bool> configure_team(const Context& context, const install::Machine& machine) {

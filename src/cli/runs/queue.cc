@@ -146,7 +146,6 @@ bool is_parent_job(Doc stub) {
 }
 
 void show_queue_position(Context& context, Api& api, const std::string& job_id) {
-    // Servers of earlier releases have no such route.
     const auto jobs = for_display(
         decode_rows<model::QueuedJob>(api.get_for_display({"queue", "jobs"}, {{"job", job_id}}))
     );

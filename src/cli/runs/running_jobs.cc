@@ -56,9 +56,6 @@ Result<int> show_running_jobs(Context& context, Api& api, Query query) {
     };
     NL_TRY(const auto running, decode_rows<model::RunningJob>(Value(jobs)));
     for (const model::RunningJob& job : running) {
-        if (job.nodes.empty()) {
-            return failure("the servers are too old for -running: upgrade them");
-        }
         for (const auto& [id, node] : job.nodes) {
             rows.push_back(
                 {job.job_id,

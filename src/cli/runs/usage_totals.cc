@@ -15,9 +15,6 @@ Result<int> print_usage_totals(Context& context, const Value::List& runs) {
     };
     std::map<std::pair<std::string, std::string>, Held> by_user;
     for (const Doc run : runs) {
-        if (run["CoreSeconds"].is_null()) {
-            return failure("the servers are too old for -usage: upgrade them");
-        }
         Held& held = by_user[{run["Namespace"].text(), run["SubmitterName"].text()}];
         ++held.runs;
         held.core_hours += run["CoreSeconds"].number() / kSecondsPerHour;

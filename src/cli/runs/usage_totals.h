@@ -5,7 +5,7 @@
 
 namespace nl::cli {
 
-/// `runs` are entries of the route `runs`. Errors: the servers are too old to report the hours.
+/// `runs` are entries of the route `runs`.
 Result<int> print_usage_totals(Context& context, const Value::List& runs);
 
 }  // namespace nl::cli

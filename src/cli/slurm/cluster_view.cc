@@ -239,10 +239,7 @@ Result<std::vector<slurm::Job>> read_slurm_jobs(Api& api, const slurm::JobFilter
     } else if (filter.since > 0) {
         query.emplace_back("since", to_rfc3339(WallTime{seconds(filter.since).ns}));
     }
-    NL_TRY(const Value rows, api.find({"submissions"}, query));
-    if (rows.is_null()) {
-        return failure("the servers are too old for Slurm's commands: upgrade them");
-    }
+    NL_TRY(const Value rows, api.get({"submissions"}, query));
     const std::string caller = own_user_name();
     std::vector<slurm::Job> out;
     NL_TRY(const auto submissions, decode_rows<model::ListedSubmission>(rows));
@@ -352,8 +349,7 @@ Result<slurm::Cluster> read_slurm_cluster(Api& api) {
             .memory_mb = node.free_memory_mb,
             .gpus = node.gpu_models,
             .used_gpus = node.used_gpus,
-            // Older servers do not tell which cards the services hold.
-            .exclusive_gpus = node.used_millicores ? node.exclusive_gpus : node.gpu_models,
+            .exclusive_gpus = node.exclusive_gpus,
             .used_memory_mb = node.used_memory_mb,
             .reason = node.ineligible_reason,
             .reason_user = node.ineligible_by,

@@ -229,13 +229,6 @@ Result<HereRequest> prepare_slurm_job(
             context, "the job may not find srun and the other commands: " + linked.error().message
         );
     }
-    if (options.has("no-requeue") && !placed.nodes.has_proofs) {
-        warn_as_slurm(
-            context,
-            "the job runs again after a reboot despite --no-requeue, until its nodes have this "
-            "release and the upgrade is final"
-        );
-    }
     set_slurm_limits(request, placement, here);
     NL_TRY_VOID(set_slurm_variables(request, placement, here));
     NL_TRY(HereRequest out, prepare_here_job(context, api, here));

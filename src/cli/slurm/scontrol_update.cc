@@ -32,13 +32,7 @@ Result<void> update_time_limit(
         return failure("it has no time limit to which that change applies: give the whole limit");
     }
     const Value body = Value::Map{{"MaxRunDuration", seconds(limit).ns}};
-    const Result<Value> reply =
-        api.put({"job", job.id, "time-limit"}, {{"namespace", job.namespace_}}, body);
-    // Older servers take the path for the ID of a job that the body lacks.
-    if (!reply && reply.error().reason == ErrorReason::JobMissing) {
-        return failure("the servers are too old to change a time limit: upgrade them");
-    }
-    NL_TRY_VOID(reply);
+    NL_TRY_VOID(api.put({"job", job.id, "time-limit"}, {{"namespace", job.namespace_}}, body));
     return {};
 }
 

@@ -167,10 +167,10 @@ Value here_task(
     if (!placement.proof.empty()) {
         config["proof"] = placement.proof;
     }
-    if (placement.has_proofs && options.runs_once) {
+    if (options.runs_once) {
         config["runs_once"] = true;
     }
-    if (placement.has_proofs && options.outlasts_session) {
+    if (options.outlasts_session) {
         config["outlasts_session"] = true;
     }
     config["directory_identity"] = fmt::format(
@@ -262,7 +262,7 @@ Result<HereRequest> prepare_here_job(const Context& context, Api& api, const Her
              {"JobModifyIndex", 0}},
         .proof = placement.proof,
         .warning = placement.warning,
-        .outlasts_session = placement.has_proofs && options.outlasts_session
+        .outlasts_session = options.outlasts_session
     };
 }
 

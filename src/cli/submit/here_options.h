@@ -59,17 +59,10 @@ struct HereOptions {
     bool is_quiet{};
     /// The program that `command` starts in turn, or "".
     std::string wrapped_program{};
-    /// These two apply only if all of the job's nodes support them (HerePlacement::has_proofs). The
-    /// command is not started again after a reboot or a preemption, and it continues if its
+    /// The command is not started again after a reboot or a preemption, and it continues if its
     /// session's connection breaks.
     bool runs_once{};
     bool outlasts_session{};
-
-    /// Returns true if nodes before feature level 12 would reject the job.
-    bool needs_new_nodes() const {
-        return !script.empty() || !item_variables.empty() || !files.in.empty() ||
-               !files.out.empty() || !files.err.empty() || !warning.signal.empty() || has_session;
-    }
 };
 
 }  // namespace nl::cli

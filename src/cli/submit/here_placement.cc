@@ -53,7 +53,7 @@ Result<void> check_runs_as_submitter(const SubmitterNode& node, bool is_member) 
     }
     const std::string& uid = node.agent_uid;
     if (uid.empty()) {
-        return failure("without a team, -here needs raw_exec and this release on node {}", name);
+        return failure("without a team, -here needs raw_exec on node {}", name);
     }
     if (uid != std::to_string(::geteuid())) {
         return failure(
@@ -116,9 +116,7 @@ ItemLimits with_default_limits(
 }
 
 /// Removes the nodes that the options rule out. Returns true if the options name any.
-Result<bool> narrow_nodes(
-    const Context& context, const HereOptions& options, std::vector<SubmitterNode>& nodes
-) {
+Result<bool> narrow_nodes(const HereOptions& options, std::vector<SubmitterNode>& nodes) {
     const std::string first = nodes.front().name;
     std::erase_if(nodes, [&](const SubmitterNode& node) {
         return std::ranges::count(options.excluded_nodes, node.name) > 0 ||
@@ -129,28 +127,6 @@ Result<bool> narrow_nodes(
             "the nodes that can use this directory and environment, such as {}, are excluded or "
             "in another pool: name a node that shares the directory",
             first
-        );
-    }
-    if (options.needs_new_nodes()) {
-        std::erase_if(nodes, [](const SubmitterNode& node) { return !node.has_item_options; });
-    }
-    if (nodes.empty()) {
-        return failure(
-            "output files, shells and Slurm's commands need this release on node {} and the "
-            "servers, and then `{} cluster upgrade -finalize`",
-            first,
-            context.program()
-        );
-    }
-    if (!options.columns.empty()) {
-        std::erase_if(nodes, [](const SubmitterNode& node) { return !node.has_item_rows; });
-    }
-    if (nodes.empty()) {
-        return failure(
-            "-each-row needs this release on node {} and the servers, and then "
-            "`{} cluster upgrade -finalize`",
-            first,
-            context.program()
         );
     }
     return !options.excluded_nodes.empty() || !options.node_pool.empty();
@@ -183,8 +159,7 @@ Result<NodeReach> find_reach(
 ) {
     const std::string& directory = options.directory;
     const bool is_member = !info.namespace_.empty();
-    const std::string declared =
-        own.has_proofs ? model::root_of_path(info.settings.shared_directories, directory) : "";
+    const std::string declared = model::root_of_path(info.settings.shared_directories, directory);
     const std::string proof =
         declared.empty() ? "" : choose_proof(declared, directory, context.env().now());
     NodeReach out;
@@ -192,8 +167,7 @@ Result<NodeReach> find_reach(
     if (!out.nodes.empty()) {
         const bool names_other =
             std::ranges::count(out.nodes, own.id, &SubmitterNode::id) < std::ssize(out.nodes);
-        const bool can_prove = std::ranges::all_of(out.nodes, &SubmitterNode::has_proofs);
-        out.proof = names_other && can_prove ? proof : "";
+        out.proof = names_other ? proof : "";
         return out;
     }
     const std::string mount =
@@ -208,8 +182,7 @@ Result<NodeReach> find_reach(
         out.local_path = program;
     } else {
         for (const SubmitterNode& node : info.nodes) {
-            const bool has_directory =
-                proof.empty() ? share_with(node, directory) == mount : node.has_proofs;
+            const bool has_directory = !proof.empty() || share_with(node, directory) == mount;
             if (has_directory && check_runs_as_submitter(node, is_member)) {
                 out.nodes.push_back(node);
             }
@@ -252,8 +225,7 @@ std::string idle_node_warning(
     };
     const auto idle =
         std::ranges::find_if(others, [&](const SubmitterNode& node) { return has_room(node, 1); });
-    // Older servers do not report what is in use.
-    if (!own.used_millicores || has_room(own, items) || idle == others.end()) {
+    if (has_room(own, items) || idle == others.end()) {
         return "";
     }
     return fmt::format("{} has room, but {}", idle->name, placement.pinning);
@@ -263,10 +235,7 @@ std::string idle_node_warning(
 
 Result<HerePlacement> place_here(const Context& context, Api& api, const HereOptions& options) {
     const ItemLimits& given = options.limits;
-    NL_TRY_OR(const Value response, api.find({"submitter"}), "Error submitting job");
-    if (response.is_null()) {
-        return failure("the servers are too old for -here: upgrade them");
-    }
+    NL_TRY_OR(const Value response, api.get({"submitter"}), "Error submitting job");
     NL_TRY(const model::SubmitterInfo info, decode_response<model::SubmitterInfo>(response));
     const bool is_member = !info.namespace_.empty();
     const std::vector<SubmitterNode>& all = info.nodes;
@@ -285,7 +254,7 @@ Result<HerePlacement> place_here(const Context& context, Api& api, const HereOpt
                                             )
                                           : "";
     std::vector<SubmitterNode> nodes = reach.nodes;
-    const Result<bool> is_narrowed = narrow_nodes(context, options, nodes);
+    const Result<bool> is_narrowed = narrow_nodes(options, nodes);
     if (!is_narrowed) {
         return failure("{}{}{}", is_narrowed.error().message, is_pinned ? "; " : "", pinning);
     }
@@ -293,10 +262,8 @@ Result<HerePlacement> place_here(const Context& context, Api& api, const HereOpt
     HerePlacement out{
         .origin = own.id,
         .node_pool = nodes.front().node_pool,
-        .has_proofs = std::ranges::all_of(nodes, &SubmitterNode::has_proofs),
         .proof = reach.proof,
-        // Older servers reject labels.
-        .pinned_by = std::string(is_pinned && own.has_item_options ? reach.pinned_by : ""),
+        .pinned_by = std::string(is_pinned ? reach.pinned_by : ""),
         .pinning = pinning
     };
     for (const SubmitterNode& node : nodes) {
@@ -311,34 +278,12 @@ Result<HerePlacement> place_here(const Context& context, Api& api, const HereOpt
             ));
         }
     }
-    if (!is_member && !options.is_quiet) {
-        context.ui().warn("Without access control, local users can read this job's environment.");
-    }
     // With a proof, the job's own pool is enough to keep it in a partition.
     const bool follows_rule =
         runs_anywhere && (reach.proof.empty() ? !*is_narrowed : options.excluded_nodes.empty());
     out.constraints.push_back(
         follows_rule ? reach.rule : any_of_constraint("node.unique.id", out.node_ids)
     );
-    if (runs_anywhere && options.needs_new_nodes()) {
-        out.constraints.push_back(
-            any_of_constraint(std::string("attr.") + model::kItemCoresAttribute, {"true", "false"})
-        );
-    }
-    if (runs_anywhere && !options.columns.empty()) {
-        out.constraints.push_back(
-            any_of_constraint(std::string("attr.") + model::kItemRowsAttribute, {"true"})
-        );
-    }
-    if (given.millicores && std::ranges::none_of(nodes, [](const SubmitterNode& node) {
-            return node.has_item_options;
-        })) {
-        return failure(
-            "a fraction for -cpus needs this release on the nodes and the servers, and then "
-            "`{} cluster upgrade -finalize`",
-            context.program()
-        );
-    }
     out.limits = with_default_limits(context, given, nodes, is_member);
     out.warning = is_pinned ? idle_node_warning(options, out, own, others) : "";
     return out;
@@ -356,9 +301,8 @@ void warn_of_unreachable_parallelism(const Context& context, Api& api, const mod
     const bool is_member = !info.namespace_.empty();
     std::vector<SubmitterNode> nodes;
     for (const SubmitterNode& node : info.nodes) {
-        const bool is_allowed = is_by_id      ? allowed.contains(node.id)
-                                : is_by_proof ? node.has_proofs
-                                              : share_with(node, allowed) == allowed;
+        const bool is_allowed = is_by_id ? allowed.contains(node.id)
+                                         : is_by_proof || share_with(node, allowed) == allowed;
         if (is_allowed && check_runs_as_submitter(node, is_member)) {
             nodes.push_back(node);
         }

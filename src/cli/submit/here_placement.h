@@ -17,8 +17,6 @@ struct HerePlacement {
     ItemLimits limits{};
     /// The nodes that the constraints allow today.
     std::vector<std::string> node_ids{};
-    /// All of them support the options of model::kProofsAttribute.
-    bool has_proofs{};
     /// The file that write_proof() must create before the job is registered, or "".
     std::string proof{};
     /// If the team has other machines but the job stays on this one: the value for

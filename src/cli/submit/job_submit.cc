@@ -1,6 +1,5 @@
 // `job submit` runs a command, or a command for each of many inputs, as an ordinary batch job.
 
-#include "agent/feature_level.h"
 #include "api/images/manifest.h"
 #include "base/shell_quote.h"
 #include "base/strings.h"
@@ -200,48 +199,6 @@ Result<void> add_predecessors(const Context& context, Api& api, Value& job) {
     return {};
 }
 
-constexpr const char* kFailureLimitIsUnknown =
-    "-max-failures needs this release on the servers, and then `cluster upgrade -finalize`";
-
-/// Older servers would store the limit of an isolated job, and ignore it.
-Result<void> check_failure_limit_is_known(Api& api, const model::Submission& submission) {
-    if (submission.max_failures == 0) {
-        return {};
-    }
-    NL_TRY_OR(
-        const Value upgrade, api.find_if_allowed({"operator", "upgrade"}), "Error submitting job"
-    );
-    if (!upgrade.is_null() &&
-        Doc(upgrade)["FeatureLevel"].integer() < agent::feature_levels().array_repairs) {
-        return failure("{}", kFailureLimitIsUnknown);
-    }
-    return {};
-}
-
-/// The same for a token that may not read the feature level, once the job exists.
-Result<void> check_failure_limit_is_applied(Api& api, const SubmittedJob& submitted) {
-    const model::Submission submission = model::submission_of(submitted.spec);
-    if (submission.max_failures == 0 || submission.runs_as_submitter) {
-        return {};
-    }
-    const std::string& id = submitted.spec.id;
-    NL_TRY_OR(
-        const model::JobItems items,
-        decode_response<model::JobItems>(
-            api.find_if_allowed({"job", id, "items"}, {{"summary", "true"}})
-        ),
-        "Error checking the limit of job \"{}\"",
-        id
-    );
-    if (items.status.empty() || items.max_failures > 0) {
-        return {};
-    }
-    NL_TRY_VOID_OR(api.remove({"job", id}), "Error stopping job \"{}\", which has no limit", id);
-    return failure(
-        "the servers are too old for -max-failures, so job \"{}\" was stopped: upgrade them", id
-    );
-}
-
 model::JobItems counts_for_display(Api& api, const std::string& id) {
     return for_display(decode_response<model::JobItems>(
         api.get_for_display({"job", id, "items"}, {{"summary", "true"}})
@@ -254,14 +211,10 @@ void announce_pause(const Context& context, Api& api, const model::JobItems& bef
         counts_for_display(api, before.job_id).job_version <= before.job_version) {
         return;
     }
-    const bool needs_new_run = !first_given_flag(context, {"after", "after-any", "reread"}).empty();
     context.ui().warn(fmt::format(
-        "The array pauses: no item starts, and its counts show none, until its {} ended.{}",
+        "The array pauses: no item starts, and its counts show none, until its {} ended.",
         before.running == 1 ? "running item has"
-                            : fmt::format("{} running items have", before.running),
-        needs_new_run
-            ? ""
-            : " Once the servers' upgrade to this release is final, new limits apply at once."
+                            : fmt::format("{} running items have", before.running)
     ));
 }
 
@@ -272,7 +225,6 @@ Result<int> register_submitted_job(
     NL_TRY(SubmittedJob submitted, submitted_job_of(std::move(job), std::move(directory)));
     request["Job"] = submitted.job;
     const model::Submission submission = model::submission_of(submitted.spec);
-    NL_TRY_VOID(check_failure_limit_is_known(api, submission));
     const bool resumes_array = request.contains("Resume") && submission.is_array;
     const model::JobItems before =
         resumes_array ? counts_for_display(api, submitted.spec.id) : model::JobItems{};
@@ -286,11 +238,6 @@ Result<int> register_submitted_job(
         interrupt.emplace();
     }
     const Result<Value> response = api.put({"jobs"}, {}, std::move(request));
-    // A member may not read the feature level, and older servers name only the key that they
-    // refuse.
-    if (!response && response.error().reason == ErrorReason::FailureLimitUnknown) {
-        return failure("{}", kFailureLimitIsUnknown);
-    }
     NL_TRY_OR(
         const model::JobRegisterResponse reply,
         decode_response<model::JobRegisterResponse>(response),
@@ -303,7 +250,6 @@ Result<int> register_submitted_job(
     if (!reply.warnings.empty()) {
         context.ui().warn(reply.warnings);
     }
-    NL_TRY_VOID(check_failure_limit_is_applied(api, submitted));
     announce_pause(context, api, before);
     return context.on("wait") ? wait_for_submitted_job(context, api, submitted)
                               : leave_submitted_job(context, api, submitted);
@@ -330,7 +276,7 @@ Result<int> submit_here(
     options.environment.merge(current_environment(context));
     NL_TRY(options.files, read_output_flags(context, files));
     NL_TRY(HereRequest here, prepare_here_job(context, api, options));
-    record_input_source(api, files, true, here.job);
+    record_input_source(files, true, here.job);
     warn_of_ignored_environment(context, added);
     NL_TRY_VOID(write_proof(here.proof));
     return register_submitted_job(context, api, std::move(here.job), ".", std::move(here.request));
@@ -408,7 +354,7 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
         directory = strings::clean_path(context.text("upload"));
     }
     NL_TRY(Value job, submission_job(context, submission, file));
-    record_input_source(*api, files, false, job);
+    record_input_source(files, false, job);
     for (const auto& [field, value] :
          {std::pair("Namespace", api->settings().namespace_),
           std::pair("Region", api->settings().region)}) {
@@ -465,7 +411,7 @@ Result<void> change_inputs(
     Value::Map& group = *submitted.job.as_map()->at("TaskGroups").as_list()->front().as_map();
     group["Each"] = Value::List(files.inputs.begin(), files.inputs.end());
     group["Count"] = std::ssize(files.inputs);
-    record_input_source(api, files, model::runs_as_submitter(submitted.group()), submitted.job);
+    record_input_source(files, model::runs_as_submitter(submitted.group()), submitted.job);
     if (!files.upload) {
         return {};
     }

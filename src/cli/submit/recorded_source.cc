@@ -47,7 +47,7 @@ std::vector<std::string> values_to_record(const InputSource& source) {
 
 }  // namespace
 
-void record_input_source(Api& api, const SubmittedFiles& files, bool is_here, Value& job) {
+void record_input_source(const SubmittedFiles& files, bool is_here, Value& job) {
     Value::Map* meta = (*job.as_map())["Meta"].as_map();
     if (meta == nullptr) {
         return;
@@ -55,19 +55,11 @@ void record_input_source(Api& api, const SubmittedFiles& files, bool is_here, Va
     const auto key = [](std::string_view name) {
         return fmt::format("{}{}", model::kLabelMetaPrefix, name);
     };
-    std::size_t erased = meta->erase(key(kSourceDirectoryLabel));
+    meta->erase(key(kSourceDirectoryLabel));
     for (const char* name : kSourceLabels) {
-        erased += meta->erase(key(name));
+        meta->erase(key(name));
     }
     const std::string label = source_label(values_to_record(files.source));
-    if (!label.empty() && is_here && erased == 0) {
-        // Until a cluster has these options, it refuses labels.
-        const auto info =
-            for_display(decode_response<model::SubmitterInfo>(api.get_for_display({"submitter"})));
-        if (std::ranges::none_of(info.nodes, &model::SubmitterNode::has_item_options)) {
-            return;
-        }
-    }
     if (!label.empty()) {
         meta->emplace(key(files.source.flag), label);
     }

@@ -8,7 +8,7 @@ namespace nl::cli {
 
 /// Replaces the record in the job, if its servers accept labels. Standard input, a pipe and the
 /// values of -each-value cannot be read again, so they leave no source.
-void record_input_source(Api& api, const SubmittedFiles& files, bool is_here, Value& job);
+void record_input_source(const SubmittedFiles& files, bool is_here, Value& job);
 
 /// Returns the selection that reads the job's inputs as its submission did. Its source has no flag
 /// if none is recorded, and its directory is "" if that of an upload is not.

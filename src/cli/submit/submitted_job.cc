@@ -1,6 +1,5 @@
 #include "cli/submit/submitted_job.h"
 
-#include "agent/feature_level.h"
 #include "base/shell_quote.h"
 #include "base/strings.h"
 #include "cli/deploy/deploy_output.h"
@@ -263,14 +262,6 @@ private:
             note("For a table of all inputs: " + next_.on_job("items"));
         }
         note("To run only the others again:\n  " + next_.resume(raised_limits(items.items)));
-        const Value upgrade = api_.get_for_display({"operator", "upgrade"});
-        if (succeeded > 0 && !Doc(upgrade)["FinalizeTime"].text().empty() &&
-            Doc(upgrade)["FeatureLevel"].integer() < agent::feature_levels().item_records) {
-            note(
-                "That runs all items until the upgrade is final, so first run: " +
-                std::string(context_.program()) + " cluster upgrade -finalize"
-            );
-        }
         return items.status == "stopped" ? kSubmitExitStopped : 1;
     }
 

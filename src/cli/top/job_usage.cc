@@ -121,10 +121,7 @@ std::string task_usage_table(const Value::List& tasks, bool shows_namespace) {
 
 Result<Value> read_task_usage(Api& api, const std::string& job) {
     const Query query = job.empty() ? Query() : Query{{"job", job}};
-    NL_TRY_OR(const Value report, api.find({"usage", "tasks"}, query), "Error reading the usage");
-    if (report.is_null()) {
-        return failure("The servers are too old to report usage: upgrade them");
-    }
+    NL_TRY_OR(const Value report, api.get({"usage", "tasks"}, query), "Error reading the usage");
     return report;
 }
 

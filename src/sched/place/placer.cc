@@ -277,7 +277,7 @@ void Placer::take_back(const ExistingAlloc& alloc) {
 
 NodeUse Placer::make_use(std::uint32_t position, std::span<const Uuid> without) const {
     const model::Node& node = candidates_.node(position);
-    NodeUse use(node, gives_item_cores(snapshot_, node));
+    NodeUse use(node, gives_item_cores(node));
     for (const state::AllocView alloc : state::assigned_allocs(snapshot_, node.id)) {
         if (!released_.contains(alloc.id()) &&
             std::ranges::find(without, alloc.id()) == without.end()) {
@@ -456,9 +456,6 @@ Placed Placer::commit(Pass& pass, std::uint32_t position, double score) {
         quota_.add(quota_.amounts(held, secrets_of(pass.group), &candidates_.node(position)), 1);
     }
     if (pass.assigned) {
-        weigh_item_cores(
-            *pass.assigned, candidates_.node(position), candidates_.columns.cpu_used[position]
-        );
         touched_.insert(position);
         // Made from what was given before, if it is made only now.
         use_of(position).add(*pass.assigned);

@@ -27,7 +27,7 @@ void Placer::keep_rooms() {
         const model::Node& node = candidates_.node(position);
         for (state::KeptRoom room : state::kept_rooms(snapshot_, node.id, in_.now)) {
             // If another job has taken the service's MHz, items that need none must still fit.
-            room.takes.cpu = gives_item_cores(snapshot_, node) ? 0 : room.takes.cpu;
+            room.takes.cpu = gives_item_cores(node) ? 0 : room.takes.cpu;
             candidates_.use(position, room.takes, 1);
             kept_[position].push_back(room);
             touched_.insert(position);

@@ -68,8 +68,7 @@ void Placer::count_refusals(Pass& pass, model::AllocMetric& m) {
         const bool is_large_enough = node.node_resources && node.node_resources->memory &&
                                      node.node_resources->memory->memory_mb >= pass.ask.memory_mb;
         return pass.millicores > 0 && is_large_enough && model::runs_as_submitter(pass.group) &&
-               gives_item_cores(snapshot_, node) &&
-               !make_use(position, {}).has_cores_for(pass.group);
+               gives_item_cores(node) && !make_use(position, {}).has_cores_for(pass.group);
     };
     const bool any_single = !pass.unique_why.empty() || !pass.refused.empty();
     for (std::uint32_t i = 0; i < candidates_.size(); ++i) {

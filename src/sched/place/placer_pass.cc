@@ -304,8 +304,7 @@ std::unique_ptr<Placer::Pass> Placer::make_pass(
         pass->extra_cpu.assign(n, 0);
         const bool is_item = model::runs_as_submitter(group);
         for (std::uint32_t i = 0; i < n; ++i) {
-            if (pass->feasible[i] != 0 &&
-                !(is_item && gives_item_cores(snapshot_, candidates_.node(i)))) {
+            if (pass->feasible[i] != 0 && !(is_item && gives_item_cores(candidates_.node(i)))) {
                 pass->extra_cpu[i] =
                     static_cast<std::int32_t>(cpu_per_core(candidates_.node(i)) * cores);
             }

@@ -2,14 +2,12 @@
 
 #include "model/node_mounts.h"
 #include "model/node_problems.h"
-#include "model/runs/item_weight.h"
 #include "model/runs/node_faults.h"
 #include "model/runs/submission.h"
 #include "model/runs/submitter.h"
 #include "sched/assign/assign.h"
 #include "sched/feasible/candidates.h"
 #include "sched/feasible/feasible.h"
-#include "state/features.h"
 
 #include <algorithm>
 
@@ -51,24 +49,9 @@ std::size_t item_capacity(const state::Snapshot& snapshot, const model::TaskGrou
     return static_cast<std::size_t>(total);
 }
 
-bool gives_item_cores(const state::Snapshot& snapshot, const model::Node& node) {
+bool gives_item_cores(const model::Node& node) {
     const auto found = node.attributes.find(model::kItemCoresAttribute);
-    return state::has_item_cores(snapshot) && found != node.attributes.end() &&
-           found->second == "true";
-}
-
-void weigh_item_cores(
-    model::AllocatedResources& resources, const model::Node& node, std::int64_t used_mhz
-) {
-    for (auto& [name, task] : resources.tasks) {
-        if (task.cpu && task.cpu->item_cores) {
-            task.cpu->item_cores->weight = model::scaled_item_weight(
-                model::full_item_weight(task.cpu->item_cores->millicores),
-                cpu_per_core(node),
-                used_mhz
-            );
-        }
-    }
+    return found != node.attributes.end() && found->second == "true";
 }
 
 bool avoids_node(

@@ -9,17 +9,11 @@
 namespace nl::sched {
 
 /// Returns true if new items on this node get model::ItemCores instead of dedicated cores.
-bool gives_item_cores(const state::Snapshot& snapshot, const model::Node& node);
+bool gives_item_cores(const model::Node& node);
 
 /// Returns how many of the group's items the cores of all nodes could hold at most, or 0 if cores
 /// do not limit them.
 std::size_t item_capacity(const state::Snapshot& snapshot, const model::TaskGroup& group);
-
-/// Sets the weight of any model::ItemCores. `used_mhz` is what other tasks reserve on the node.
-/// Only nodes before release 0.6.0 apply it. Later ones follow their tasks instead.
-void weigh_item_cores(
-    model::AllocatedResources& resources, const model::Node& node, std::int64_t used_mhz
-);
 
 /// Returns true if the job must not start an item on the node yet, because earlier ones could not.
 bool avoids_node(

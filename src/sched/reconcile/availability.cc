@@ -2,7 +2,6 @@
 
 #include "model/job/change_modes.h"
 #include "model/runs/steps.h"
-#include "state/features.h"
 #include "state/queries/rebalancing.h"
 #include "state/queries/replacements.h"
 
@@ -14,8 +13,8 @@ namespace {
 /// Extra time to wait for an allocation whose services are not registered. The wait is bounded
 /// because some never register, for example with an undefined port.
 constexpr Duration kFoundWithin = seconds(10);
-/// A service without a health report counts as available after this time. Older servers may have
-/// dropped the report, and older nodes send none.
+/// A service without a health report counts as available after this time, because an allocation
+/// from below feature level 5 has none.
 constexpr Duration kHealthReportTimeout = hours(1);
 
 bool offers_services(const model::TaskGroup& group) {
@@ -70,8 +69,7 @@ bool is_available_alloc(
         return false;
     }
     Duration ripe = group.migrate ? group.migrate->min_healthy_time : Duration{};
-    if (takes_turns || (group.migrate && model::type_of(alloc.job(), group) == "service" &&
-                        state::has_health_reports(snapshot))) {
+    if (takes_turns || (group.migrate && model::type_of(alloc.job(), group) == "service")) {
         ripe = kHealthReportTimeout;
     } else if (offers_services(group) && snapshot.services_of_alloc(alloc.id()).empty()) {
         ripe = ripe + kFoundWithin;

@@ -9,10 +9,9 @@
 namespace nl::sched {
 
 /// Returns true if the node reported the allocation healthy, according to the update block during a
-/// deployment and the migrate block otherwise. For non-service jobs, and while older servers are
-/// present, it must instead have run for the migrate block's minimum time and be discoverable. With
-/// change_mode "rollout", it must be healthy with its current content since its last start or
-/// change.
+/// deployment and the migrate block otherwise. For non-service jobs, it must instead have run for
+/// the migrate block's minimum time and be discoverable. With change_mode "rollout", it must be
+/// healthy with its current content since its last start or change.
 bool is_available_alloc(
     const state::Snapshot& snapshot,
     const state::AllocView& alloc,

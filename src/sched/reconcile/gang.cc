@@ -15,8 +15,7 @@ constexpr std::string_view kStoppedWithGang = "alloc is stopped because its gang
 
 class GangReconciler {
 public:
-    GangReconciler(const ReconcileInput& input, bool nodes_delay_starts)
-        : in_(input), job_(*input.job), nodes_delay_starts_(nodes_delay_starts) {
+    explicit GangReconciler(const ReconcileInput& input) : in_(input), job_(*input.job) {
         for (const ExistingAlloc& alloc : in_.allocs) {
             const ExistingAlloc*& known = newest_[{alloc.group, alloc.name_index}];
             if (known == nullptr || known->create_index < alloc.create_index) {
@@ -165,7 +164,7 @@ private:
         const model::RescheduleTracker used = used_attempts();
         const auto at = failed.reschedule ? std::optional(in_.now)
                                           : next_reschedule_time(policy, &used, failed.ended_at);
-        if (!at || (!nodes_delay_starts_ && must_wait(failed, *at))) {
+        if (!at) {
             return std::nullopt;
         }
         failed_ = &failed;
@@ -177,21 +176,6 @@ private:
              .prev_node_id = failed.node_id,
              .delay = next_reschedule_delay(policy, &used, failed.ended_at)}
         );
-    }
-
-    /// Returns true until `at`, and requests an evaluation for then.
-    bool must_wait(const ExistingAlloc& failed, WallTime at) {
-        const bool has_follow_up = !failed.followup_eval_id.is_nil();
-        const bool has_waited =
-            has_follow_up && (failed.followup_over || failed.followup_eval_id == in_.eval_id);
-        if (at <= in_.now + kRescheduleWindow || has_waited) {
-            return false;
-        }
-        if (!has_follow_up) {
-            out_.follow_ups.push_back({at, "alloc-reschedule", {&failed}});
-            ++counts_of(failed).reschedule_later;
-        }
-        return true;
     }
 
     /// Every member carries the tracker, so that the policy counts the attempts of the whole gang.
@@ -229,7 +213,6 @@ private:
 
     const ReconcileInput& in_;
     const model::Job& job_;
-    bool nodes_delay_starts_;
     Changes out_;
     std::int64_t size_{0};
     /// The create index of the latest attempt of the job's version.
@@ -245,8 +228,8 @@ private:
 
 }  // namespace
 
-Changes reconcile_gang(const ReconcileInput& input, bool nodes_delay_starts) {
-    return GangReconciler(input, nodes_delay_starts).run();
+Changes reconcile_gang(const ReconcileInput& input) {
+    return GangReconciler(input).run();
 }
 
 }  // namespace nl::sched

@@ -8,7 +8,7 @@
 namespace nl::sched {
 
 /// `input.job` is a gang that is not stopped. The caller places all requests or none.
-/// `nodes_delay_starts`: an attempt may be placed before its reschedule delay has passed.
-Changes reconcile_gang(const ReconcileInput& input, bool nodes_delay_starts);
+/// An attempt may be placed before its reschedule delay has passed, for which its nodes wait.
+Changes reconcile_gang(const ReconcileInput& input);
 
 }  // namespace nl::sched

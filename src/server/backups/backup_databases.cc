@@ -1,7 +1,6 @@
 #include "server/backups/backup_databases.h"
 
 #include "server/backups/backup_jobs.h"
-#include "state/features.h"
 
 #include <algorithm>
 
@@ -89,12 +88,6 @@ std::string declared_database(
 bool has_database_backups(const state::Snapshot& snapshot, const std::string& node_id) {
     const model::Node* node = snapshot.node(Uuid::parse(node_id).value_or(Uuid()));
     return node != nullptr && node->attributes.contains(model::kDatabaseBackupsAttribute);
-}
-
-bool has_streamed_backups(const state::Snapshot& snapshot, const std::string& node_id) {
-    const model::Node* node = snapshot.node(Uuid::parse(node_id).value_or(Uuid()));
-    return state::has_verified_restores(snapshot) && node != nullptr &&
-           node->attributes.contains(model::kStreamedBackupsAttribute);
 }
 
 std::optional<TaskInJob> task_of_volume(

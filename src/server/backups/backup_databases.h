@@ -34,9 +34,6 @@ std::string declared_database(
 /// Returns true if the node's agent can archive and replay WAL, and test restores.
 bool has_database_backups(const state::Snapshot& snapshot, const std::string& node_id);
 
-/// Returns true if the node and all servers support streamed base backups and verified restores.
-bool has_streamed_backups(const state::Snapshot& snapshot, const std::string& node_id);
-
 struct TaskInJob {
     const model::Job& job;
     const model::TaskGroup& group;

@@ -6,7 +6,6 @@
 #include "server/backups/backup_databases.h"
 #include "server/backups/backup_jobs.h"
 #include "server/backups/configuration_files.h"
-#include "state/features.h"
 #include "wire/json.h"
 
 #include <fmt/format.h>
@@ -31,19 +30,19 @@ HelperPurpose helper_purpose(
     if (database != model::kPostgres) {
         return HelperPurpose::None;
     }
-    const bool is_current = has_streamed_backups(snapshot, order.node_id);
+    const bool can_run = has_database_backups(snapshot, order.node_id);
     if (order.action == model::kBackUp) {
         const bool is_running = !volume_tasks(snapshot, from, order.plan.task).empty();
-        return is_current && is_running ? HelperPurpose::Stream : HelperPurpose::None;
+        return can_run && is_running ? HelperPurpose::Stream : HelperPurpose::None;
     }
     if (order.action != model::kRestoreBackup || order.as_is) {
         return HelperPurpose::None;
     }
-    if (!order.is_consistent && has_database_backups(snapshot, order.node_id) &&
+    if (!order.is_consistent && can_run &&
         deployed_database(snapshot, from.namespace_, from.name) == model::kPostgres) {
         return HelperPurpose::LoadDump;
     }
-    return is_current ? HelperPurpose::Login : HelperPurpose::None;
+    return can_run ? HelperPurpose::Login : HelperPurpose::None;
 }
 
 /// Allocations that are stopping do not count, because the job can wait for them.

@@ -30,25 +30,6 @@ export PGHOST=/proc/self/cwd PGPORT=5432
 set -- .
 )sh";
 
-// This is for nodes and clusters below feature level 10. The volume's other files are copied too,
-// so that the backup has the volume's layout.
-constexpr std::string_view kBaseBackupScript = R"sh(
-tries=30
-until pg_isready -q -d postgres || [ $((tries -= 1)) = 0 ]; do sleep 1; done
-data=$(sql -c 'show data_directory')
-from=${data%/"$1"} to=$data/$work/volume rest=$1
-while [ -n "$rest" ]; do
-  next=${rest%%/*}
-  mkdir -p "$to"
-  find "$from" -mindepth 1 -maxdepth 1 ! -name "$next" ! -name lost+found ! -name .nomad-restore \
-    ! -name pgsql_tmp.before-restore -exec sh -c 'cp -a "$@" "$0"' "$to" {} +
-  from=$from/$next to=$to/$next rest=${rest#"$next"}
-  rest=${rest#/}
-done
-pg_basebackup -w -D "$to" --wal-method=stream --checkpoint=fast --no-sync
-[ "$(id -u)" != 0 ] || chown -R "$(stat -c %u:%g "$data")" "$to"
-)sh";
-
 // PostgreSQL itself gives up the slot when its WAL exceeds the limit, so the disk cannot fill even
 // if nothing else runs. The limit is a quarter of the available space, from 64 MiB to 10 GiB.
 // A reload also ends the wal_keep_size of a recovery, so it waits until the slot covers that WAL.
@@ -272,8 +253,7 @@ std::vector<std::string> postgres_command(
             model::kBaseBackupPipe, {kPostgresPrelude, kStreamScript}, arguments
         );
     }
-    const std::string_view script = which == "base"      ? kBaseBackupScript
-                                    : which == "slot"    ? kSlotScript
+    const std::string_view script = which == "slot"      ? kSlotScript
                                     : which == "release" ? kReleaseScript
                                                          : "";
     return script.empty() ? std::vector<std::string>()

@@ -11,7 +11,6 @@
 #include "state/commands/quota.h"
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
-#include "state/features.h"
 #include "state/queries/reservations.h"
 
 #include <gtest/gtest.h>
@@ -51,25 +50,17 @@ protected:
     /// The queue must see by itself every change that lets a job start.
     void TearDown() override { EXPECT_EQ(cluster.status().placed_by_retry, 0U); }
 
-    void set_level(std::uint64_t level) {
-        EXPECT_TRUE(cluster.command(state::commands::ClusterMetaSet{.feature_level = level}));
-    }
-    void add_node(const std::string& name, bool is_new = true) {
+    void add_node(const std::string& name) {
         const Uuid id = Uuid::derived(Uuid{}, cluster.nodes().size() + 1);
         model::Node node = sched::testing::make_node(id, name, 2000, 1000);
         node.node_resources->cpu->total_cpu_cores = 2;
         node.node_resources->cpu->reservable_cpu_cores = {0, 1};
         node.attributes["driver.user"] = "1";
         node.drivers[model::kUserDriver] = {.detected = true, .healthy = true};
-        if (is_new) {
-            node.attributes[model::kItemCoresAttribute] = "true";
-        }
+        node.attributes[model::kItemCoresAttribute] = "true";
         cluster.add_node(node);
     }
-    void start_one_node() {
-        set_level(state::kFeatureLevel);
-        add_node("a");
-    }
+    void start_one_node() { add_node("a"); }
     static model::Job sweep(std::string id, std::int64_t count, const model::Resources& each) {
         model::Job job = sched::testing::make_job(std::move(id), "batch", count);
         model::TaskGroup& group = job.task_groups[0];
@@ -177,24 +168,6 @@ TEST_F(SharedMachine, ACoreThatAJobReservesStaysOffLimits) {
     run(service({.cores = 1, .memory_mb = 100}));
     run(sweep(5));
     EXPECT_EQ(items_per_core("sweep"), (PerCore{{1, 1}}));
-}
-
-TEST_F(SharedMachine, TheRuleNeedsTheLevelAndRunningItemsKeepTheirs) {
-    set_level(11);
-    add_node("a");
-    run(sweep("before", 1, {.cores = 1, .memory_mb = 10}));
-    set_level(state::kFeatureLevel);
-    run(sweep(5));
-    EXPECT_EQ(running("before").at(0).allocated_resources->tasks.at("t").cpu->cpu_shares, 1000);
-    EXPECT_EQ(items_per_core("sweep"), (PerCore{{1, 1}}));
-}
-
-TEST_F(SharedMachine, AnOlderNodeDedicatesAWholeCoreEvenToAFraction) {
-    set_level(state::kFeatureLevel);
-    add_node("a", false);
-    run(sweep("sweep", 5, {.cores = 1, .memory_mb = 10, .millicores = 100}));
-    EXPECT_EQ(running("sweep").size(), 2U);
-    EXPECT_EQ(items_per_core("sweep"), PerCore{});
 }
 
 TEST_F(SharedMachine, FractionsArePackedApartFromWholeCores) {
@@ -375,15 +348,6 @@ TEST_F(SharedMachine, AFaultNeitherUsesNorRenewsRetries) {
     EXPECT_GT(failed_starts, 0);
     EXPECT_EQ(starts, 3);
     EXPECT_EQ(items().status, "failed");
-}
-
-TEST_F(SharedMachine, BelowTheLevelAFaultFailsTheItem) {
-    set_level(11);
-    add_node("a");
-    faulty = {"a"};
-    run(sweep(3));
-    EXPECT_EQ(items().failed, 3);
-    EXPECT_TRUE(cluster.snapshot().job_summary("default", "sweep")->node_faults.empty());
 }
 
 }  // namespace

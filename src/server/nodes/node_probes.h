@@ -65,7 +65,7 @@ public:
 
 private:
     enum class Phase : std::uint8_t {
-        /// The node has yet to show that it sends probes. Older agents never do.
+        /// The node has yet to show that it sends probes.
         Unproven,
         Probing,
         Silent,

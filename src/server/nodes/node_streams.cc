@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "model/deleted_logs.h"
 #include "model/node_problems.h"
+#include "model/oldest_release.h"
 #include "request/remote_errors.h"
 #include "server/network/controller.h"
 #include "server/nodes/node_evals.h"
@@ -10,7 +11,6 @@
 #include "server/nodes/requeued_items.h"
 #include "state/commands/eval.h"
 #include "state/commands/node.h"
-#include "state/features.h"
 #include "state/queries/network.h"
 #include "state/queries/sticky_disks.h"
 #include "state/queries/trusted_nodes.h"
@@ -94,15 +94,6 @@ bool is_old_news(const model::AllocStatus& report, const state::Snapshot& snapsh
     return (!tells_health || report.deployment_status->healthy == alloc->healthy()) &&
            (!report.network_status || report.network_status == alloc->details().network_status) &&
            state::PackedStates(report.task_states).bytes() == alloc->row().task_states.bytes();
-}
-
-/// Older servers would drop the facts, and might then apply a report differently.
-void drop_handover_facts(std::vector<model::AllocStatus>& reports) {
-    for (model::AllocStatus& report : reports) {
-        for (auto& [name, task] : report.task_states) {
-            task.handover = Box<model::HandoverFacts>();
-        }
-    }
 }
 
 /// Maximum number of times that agents take a node ID over from one that is still connected.
@@ -229,6 +220,11 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
         );
         return;
     }
+    if (const auto version = node.attributes.find("nomad_lite.version");
+        version != node.attributes.end() && model::is_before_oldest_release(version->second)) {
+        refuse_outdated(id, version->second, known, at);
+        return;
+    }
     if (const auto other = by_node_.find(node.id); other != by_node_.end() && other->second != id) {
         // Another process is either a clone, or a restart after a crash of the machine. In the
         // second case the old session ends within seconds, so only an empty node is spared the
@@ -287,6 +283,31 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
     const std::uint64_t tag = next_tag_++;
     registrations_[tag] = {id, at.snapshot.index()};
     out_.commands.emplace_back(tag, state::make_command(command, at.wall, at.rng.next()));
+}
+
+void NodeStreams::refuse_outdated(
+    SessionId id, std::string_view version, const model::Node* known, const Now& at
+) {
+    const std::string why = fmt::format(
+        "the agent runs nomad-lite {}, and the servers need {} or later; its tasks keep running "
+        "until you upgrade it with `nomad-lite install` or `nomad-lite cluster upgrade`",
+        version,
+        model::kOldestRelease
+    );
+    const std::string event = "Rejected: " + why;
+    // The agent tries again every few seconds.
+    if (known != nullptr &&
+        std::ranges::count(known->events, event, &model::NodeEvent::message) == 0) {
+        state::commands::NodeEventsAdd command;
+        command.events.push_back(
+            {known->id,
+             model::NodeEvent{.message = event, .subsystem = "Cluster", .timestamp = at.wall}}
+        );
+        out_.commands.emplace_back(
+            next_tag_++, state::make_command(command, at.wall, at.rng.next())
+        );
+    }
+    refuse(id, {.code = ErrorCode::FailedPrecondition, .message = why});
 }
 
 void NodeStreams::refuse_clone(
@@ -611,9 +632,6 @@ void NodeStreams::propose_reports(const Now& at) {
             break;
         }
         reports_held_ -= next.reports.size();
-        if (!state::has_handover_facts(at.snapshot)) {
-            drop_handover_facts(next.reports);
-        }
         const auto first =
             next.reports.empty() ? std::nullopt : at.snapshot.alloc(next.reports.front().alloc_id);
         if (is_state_whole && first && reporting.insert(first->node_id()).second) {

@@ -248,6 +248,10 @@ private:
     void send_more(SessionId id, protocol::ServerMore frame) {
         out_.send_more.push_back({id, std::move(frame)});
     }
+    /// `known` is the node's stored row, or null.
+    void refuse_outdated(
+        SessionId id, std::string_view version, const model::Node* known, const Now& at
+    );
     void refuse(SessionId id, Error reason);
     void send_allocs(
         SessionId id,

@@ -116,6 +116,20 @@ TEST(NodeStreams, OfTwoAgentsWithTheIdOfAnEmptyNodeTheNewerOneStays) {
     EXPECT_EQ(s.hello(SessionId{3}, node, 1).refuse.at(0).session, SessionId{3});
 }
 
+TEST(NodeStreams, AnAgentBeforeTheOldestReleaseIsRejectedWithOneEvent) {
+    Servers s;
+    s.world.add_node(1);
+    model::Node node = *s.world.store.snapshot().node(state::testing::id_of(1001));
+    node.attributes["nomad_lite.version"] = "0.6.0";
+    const NodeStreams::Output out = s.hello(kFirst, node);
+    EXPECT_TRUE(out.refuse.at(0).reason.message.contains("runs nomad-lite 0.6.0"));
+    ASSERT_EQ(out.commands.size(), 1U);
+    ASSERT_TRUE(s.world.store.apply(s.world.index.next(), out.commands[0].second).result);
+    EXPECT_TRUE(s.hello(kSecond, node).commands.empty());
+    node.attributes["nomad_lite.version"] = "0.10.0";
+    EXPECT_TRUE(s.hello(SessionId{3}, node).refuse.empty());
+}
+
 TEST(NodeStreams, ASecondAgentWithTheIdOfANodeInUseIsRejected) {
     Servers s;
     s.world.add_node(1);

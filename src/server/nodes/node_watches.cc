@@ -12,7 +12,6 @@
 #include "server/version_values.h"
 #include "server/volumes/volume_claims.h"
 #include "state/commands/records.h"
-#include "state/features.h"
 #include "state/queries/trusted_nodes.h"
 
 #include <algorithm>
@@ -141,9 +140,6 @@ void NodeStreams::services(SessionId id, protocol::ServiceBatch batch, const Now
         if (!alloc || alloc->node_id() != node || row.node_id != node ||
             row.namespace_ != alloc->namespace_() || row.job_id != alloc->job_id()) {
             continue;
-        }
-        if (!state::has_publish_options(at.snapshot)) {
-            row.routing.clear();
         }
         kept.insert(row.id);
         const auto before = known.find(row.id);

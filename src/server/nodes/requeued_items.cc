@@ -3,7 +3,6 @@
 #include "model/runs/node_faults.h"
 #include "model/runs/submission.h"
 #include "sched/place/submitter_items.h"
-#include "state/features.h"
 #include "state/queries/items.h"
 
 namespace nl::server {
@@ -17,7 +16,7 @@ void requeue_after_node_fault(
     const bool is_node_fault = report.client_status == model::AllocClientStatus::Failed &&
                                model::runs_as_submitter(alloc.group()) &&
                                !model::node_fault_of(report.task_states).empty();
-    if (!is_node_fault || !state::has_node_faults(snapshot)) {
+    if (!is_node_fault) {
         return;
     }
     // A node repeats its reports when it reconnects, and the first decision stands.

@@ -16,7 +16,6 @@
 #include "server/volumes/volume_location.h"
 #include "server/volumes/volume_users.h"
 #include "state/commands/alloc.h"
-#include "state/features.h"
 
 #include <fmt/ranges.h>
 
@@ -445,7 +444,7 @@ OperationMachine::MaybeStep OperationMachine::activate(const Rows& rows) {
 // the source's copies are still current.
 OperationMachine::MaybeStep OperationMachine::switch_back(const Rows& rows) {
     const model::Node* target = node_with_id(*snapshot_, op_.target_id);
-    if (phase_ != Phase::Activating || !state::has_operations(*snapshot_) || target == nullptr ||
+    if (phase_ != Phase::Activating || target == nullptr ||
         target->status != model::NodeStatus::Down ||
         !(op_.cancel_requested || has_stalled_for(kStoppedJobsGiveUpAfter))) {
         return std::nullopt;

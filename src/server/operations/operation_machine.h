@@ -115,8 +115,6 @@ private:
 
     // remove_operation.cc
     OperationStep start_removal();
-    /// Returns true for the removal of a lost machine that waits until its volumes are restored.
-    bool removes_after_restores() const;
     OperationStep evacuate();
     OperationStep await_drain();
     OperationStep remove_vote();

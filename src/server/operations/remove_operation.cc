@@ -6,7 +6,6 @@
 #include "server/volumes/volume_users.h"
 #include "state/commands/node.h"
 #include "state/commands/records.h"
-#include "state/features.h"
 
 #include <algorithm>
 #include <utility>
@@ -49,10 +48,6 @@ const model::HostVolume* OperationMachine::volume_on_removed_node() const {
 
 OperationStep OperationMachine::start_removal() {
     return enter(op_.server_id.empty() ? Phase::Revoking : Phase::RemovingVote);
-}
-
-bool OperationMachine::removes_after_restores() const {
-    return op_.type == model::kRemoveOperation && state::has_verified_restores(*snapshot_);
 }
 
 OperationStep OperationMachine::evacuate() {
@@ -195,7 +190,7 @@ OperationStep OperationMachine::revoke_node() {
         "-force` on it.",
         op_.machine_name
     ));
-    // Leaders below feature level 10 restore the volumes only now.
+    // A removal that was stored below feature level 10 restores the volumes only now.
     const bool has_restores =
         !op_.drain && first_volume(model::operation_status::kPending) != nullptr;
     return has_restores ? restore_next_volume() : finish(model::operation_status::kComplete);

@@ -9,7 +9,6 @@
 #include "server/operations/operation_machine.h"
 #include "server/volumes/volume_location.h"
 #include "state/commands/job.h"
-#include "state/features.h"
 #include "state/queries/attempts.h"
 
 #include <algorithm>
@@ -143,8 +142,7 @@ OperationStep OperationMachine::check_backups() {
         );
         return store();
     }
-    return op_.type == model::kRemoveOperation && !removes_after_restores() ? start_removal()
-                                                                            : restore_next_volume();
+    return restore_next_volume();
 }
 
 OperationStep OperationMachine::list_backups(const model::HostVolume& volume) {
@@ -182,7 +180,7 @@ OperationStep OperationMachine::restore_next_volume() {
         return enter(Phase::Preparing);
     }
     if (first_volume(status::kFailed) == nullptr && volume == nullptr) {
-        if (!removes_after_restores()) {
+        if (op_.type != model::kRemoveOperation) {
             return finish(status::kComplete);
         }
         return op_.cancel_requested ? finish(status::kCancelled) : start_removal();
@@ -191,7 +189,7 @@ OperationStep OperationMachine::restore_next_volume() {
         return finish(status::kCancelled);
     }
     op_.error = "some volumes were not restored";
-    if (removes_after_restores()) {
+    if (op_.type == model::kRemoveOperation) {
         op_.error += fmt::format(", so \"{}\" was not removed", op_.machine_name);
     }
     return finish(status::kFailed);
@@ -276,9 +274,7 @@ OperationStep OperationMachine::claim_lost_volume(
     claimed.plugin_id = row.plugin_id.empty() ? "mkdir" : row.plugin_id;
     claimed.state = model::kVolumeRestoring;
     std::erase(claimed.superseded_node_ids, op_.target_id);
-    if (state::has_operations(*snapshot_)) {
-        mark_superseded(claimed, row.node_id);
-    }
+    mark_superseded(claimed, row.node_id);
     return write_rows({std::move(claimed)});
 }
 
@@ -400,7 +396,7 @@ OperationStep OperationMachine::revert_restore(
     }
     model::HostVolume back = volume.original;
     back.modify_index = row.modify_index;
-    if (!results_.contains("discard") && state::has_operations(*snapshot_)) {
+    if (!results_.contains("discard")) {
         mark_superseded(back, op_.target_id);
     }
     return write_rows({std::move(back)});

@@ -226,9 +226,7 @@ GlobalObjects global_objects(const state::Snapshot& state, bool with_access) {
         return pool.name == "all" || pool.name == "default";
     });
     out.namespaces = without_indexes(state.namespaces());
-    if (state::has_sentinel_policies(state)) {
-        out.sentinel_policies = without_indexes(state::sentinel_policies(state));
-    }
+    out.sentinel_policies = without_indexes(state::sentinel_policies(state));
     if (!with_access) {
         return out;
     }

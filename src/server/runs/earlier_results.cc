@@ -3,7 +3,6 @@
 #include "model/deploy_marks.h"
 #include "model/runs/output.h"
 #include "server/runs/replaced_results.h"
-#include "state/features.h"
 #include "state/queries/items.h"
 #include "state/queries/run_values.h"
 #include "state/queries/submission_notes.h"
@@ -121,7 +120,7 @@ const model::RunStep* earlier_result(
     if (same == before->task_groups.end()) {
         return nullptr;
     }
-    if (job.type != "batch" || !state::has_item_records(snapshot)) {
+    if (job.type != "batch") {
         return may_be_same(*same, group) ? result : nullptr;
     }
     // With another count or other inputs, only single items keep their results.
@@ -265,31 +264,6 @@ bool reads_outputs(const model::Job& job, std::string_view prefix) {
             return std::ranges::any_of(task.artifacts, is_source);
         });
     });
-}
-
-bool needs_outputs_in_one_run(
-    const state::Snapshot& snapshot, const model::Job& job, const model::TaskGroup& group
-) {
-    bool has_older_node = false;
-    for (const model::Node& node : snapshot.nodes()) {
-        has_older_node = has_older_node || (node.status != model::NodeStatus::Down &&
-                                            !node.attributes.contains(kReusedOutputsAttribute));
-    }
-    if (!has_older_node || group.output.empty()) {
-        return false;
-    }
-    const std::string from_other_job = fmt::format(
-        "{}job.{}/{}/",
-        model::kOutputSource,
-        model::output_part(job.parent_id.empty() ? job.id : job.parent_id),
-        group.name
-    );
-    for (const state::JobRow& other : snapshot.jobs(job.namespace_)) {
-        if (reads_outputs(*other.job, from_other_job)) {
-            return true;
-        }
-    }
-    return reads_outputs(job, fmt::format("{}{}/", model::kOutputSource, group.name));
 }
 
 std::vector<model::ReusedItem> resumable_items(

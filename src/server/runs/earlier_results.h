@@ -31,17 +31,11 @@ std::vector<model::ReusedItem> resumable_items(
     WallTime now
 );
 
-/// Nodes with this attribute also fetch the files that a step's items have left in earlier runs.
+/// Servers of 0.7.0 let only nodes with this attribute fetch the files of earlier runs.
 inline constexpr const char* kReusedOutputsAttribute = "nomad.reused_outputs";
 
 /// Returns true if the source of one of the job's artifacts, with a slash added, has this prefix.
 bool reads_outputs(const model::Job& job, std::string_view prefix);
-
-/// Returns true if the group's files must all be in one run, because an artifact reads them and a
-/// node lacks kReusedOutputsAttribute.
-bool needs_outputs_in_one_run(
-    const state::Snapshot& snapshot, const model::Job& job, const model::TaskGroup& group
-);
 
 /// A step that is ready to start.
 struct ReadyStep {

@@ -6,7 +6,6 @@
 #include "server/nodes/node_evals.h"
 #include "state/commands/eval.h"
 #include "state/commands/job.h"
-#include "state/features.h"
 #include "state/launch_times.h"
 #include "state/queries/job_switches.h"
 #include "state/queries/sentinel.h"
@@ -271,9 +270,7 @@ void Periodic::changed(
         const WallTime submitted{job->submit_time};
         WallTime after = state::is_in_far_future(submitted, wall) ? WallTime{} : submitted;
         if (const auto* launched = snapshot.periodic_launch(ns, job_id)) {
-            const bool is_discarded =
-                state::is_in_far_future(launched->launch, wall) &&
-                state::feature_level(snapshot) >= state::kLevelOfCorrectedLaunches;
+            const bool is_discarded = state::is_in_far_future(launched->launch, wall);
             after = is_discarded ? WallTime{} : std::max(after, launched->launch);
             latest_wall_ = std::max(latest_wall_, after);
         }

@@ -72,42 +72,8 @@ SourceStep source_step(
     return {path, run == nullptr ? nullptr : snapshot.run_step(run->id, path.substr(begin))};
 }
 
-/// Returns true if items of the step have files outside the run that produced its result.
-bool has_files_in_several_runs(const state::Snapshot& snapshot, const model::RunStep& step) {
-    const model::Run* origin =
-        snapshot.run(step.taken_from.is_nil() ? step.run_id : step.taken_from);
-    return origin != nullptr &&
-           std::ranges::any_of(step.reused, [&](const model::ReusedItem& item) {
-               return item.job_create_index != origin->job_create_index ||
-                      item.job_version != origin->job_version;
-           });
-}
-
-/// An older node would silently fetch only the files of one run. This copy of the job makes it ask
-/// for a step that does not exist, whose name then explains the failure.
-std::shared_ptr<const model::Job> with_failing_artifact(
-    const model::Job& job, const std::string& source, std::string_view path
-) {
-    auto out = std::make_shared<model::Job>(job);
-    for (model::TaskGroup& group : out->task_groups) {
-        for (model::Task& task : group.tasks) {
-            for (model::TaskArtifact& artifact : task.artifacts) {
-                if (artifact.getter_source == source) {
-                    artifact.getter_source = fmt::format(
-                        "{}{} (resumed, so upgrade this node to read it)",
-                        model::kOutputSource,
-                        path
-                    );
-                }
-            }
-        }
-    }
-    return out;
-}
-
 /// Tells the allocation where earlier runs have left the files that its artifacts read.
 void locate_input_files(
-    protocol::AllocChanges& changes,
     protocol::PushedAlloc& pushed,
     const state::Snapshot& snapshot,
     const state::AllocView& view,
@@ -126,23 +92,15 @@ void locate_input_files(
                 pushed.alloc.run_outputs[step->name] =
                     model::output_run_name(earlier->job_id, job.parent_id, earlier->job_version);
             }
-            const model::Node* node = snapshot.node(view.node_id());
-            if (step->reused.empty() || node == nullptr) {
+            if (step->reused.empty()) {
                 continue;
             }
-            if (node->attributes.contains(kReusedOutputsAttribute)) {
-                std::string attempts = model::reused_attempts(step->reused);
-                if (std::ssize(step->reused) == step->count) {
-                    attempts += model::kNoOtherAttempts;
-                }
-                pushed.alloc.run_outputs[fmt::format("{}{}", model::kReusedOutputsKey, path)] =
-                    std::move(attempts);
-            } else if (pushed.job != 0 && has_files_in_several_runs(snapshot, *step)) {
-                changes.jobs.push_back(with_failing_artifact(
-                    *changes.jobs.at(pushed.job - 1), artifact.getter_source, path
-                ));
-                pushed.job = changes.jobs.size();
+            std::string attempts = model::reused_attempts(step->reused);
+            if (std::ssize(step->reused) == step->count) {
+                attempts += model::kNoOtherAttempts;
             }
+            pushed.alloc.run_outputs[fmt::format("{}{}", model::kReusedOutputsKey, path)] =
+                std::move(attempts);
         }
     }
 }
@@ -274,7 +232,7 @@ void add_run_input(protocol::AllocChanges& changes, const state::Snapshot& snaps
         }
         const model::Job& job = view->job();
         const model::Run* run = model::is_workflow(job) ? snapshot.run_of_version(job) : nullptr;
-        locate_input_files(changes, pushed, snapshot, *view, run);
+        locate_input_files(pushed, snapshot, *view, run);
         if (run == nullptr) {
             continue;
         }

@@ -1,7 +1,6 @@
 #include "server/runs/step_plans.h"
 
 #include "server/evals/queue_shape.h"
-#include "state/features.h"
 
 #include <utility>
 
@@ -11,7 +10,7 @@ bool StepPlans::take(
     Changes& changes, const state::Snapshot& snapshot, Broker& broker, Instant now, WallTime wall
 ) {
     if (changes.evals.size() != 1 || changes.steps.size() > kStepsMax ||
-        changes.state != model::RunState::Running || !state::has_step_plans(snapshot)) {
+        changes.state != model::RunState::Running) {
         return false;
     }
     const model::Evaluation& eval = changes.evals.front();

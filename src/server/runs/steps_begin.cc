@@ -4,7 +4,6 @@
 #include "server/runs/earlier_results.h"
 #include "server/runs/empty_lists.h"
 #include "server/runs/steps.h"
-#include "state/features.h"
 #include "state/queries/items.h"
 #include "state/queries/run_values.h"
 
@@ -172,13 +171,10 @@ void Steps::reuse_items(
             return (*run.graph)[edge.step].serves || !run.steps[edge.step].taken_from.is_nil();
         });
     if (row == nullptr || !row->resumes || step.since != Index{} || !step.reused.empty() ||
-        !has_same_inputs || !state::has_item_records(snapshot)) {
+        !has_same_inputs) {
         return;
     }
     const model::TaskGroup& group = run.job->task_groups[number];
-    if (needs_outputs_in_one_run(snapshot, *run.job, group)) {
-        return;
-    }
     const Value::List* inputs = (step.items.is_null() ? group.each : step.items).as_list();
     step.reused = resumable_items(snapshot, *run.job, group, inputs, !of.next.empty(), wall);
     count_reused(run, number);
@@ -234,13 +230,11 @@ void Steps::take_results(Run& run, const state::Snapshot& snapshot, WallTime wal
             continue;
         }
         take_result(run, i, *result);
-        if (state::has_item_records(snapshot)) {
-            // The list tells readers where the results and files of the step's items are.
-            const model::TaskGroup& group = run.job->task_groups[i];
-            run.steps[i].reused = resumable_items(
-                snapshot, *run.job, group, state::inputs_of(group, result), false, wall
-            );
-        }
+        // The list tells readers where the results and files of the step's items are.
+        const model::TaskGroup& group = run.job->task_groups[i];
+        run.steps[i].reused = resumable_items(
+            snapshot, *run.job, group, state::inputs_of(group, result), false, wall
+        );
     }
 }
 

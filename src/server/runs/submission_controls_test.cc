@@ -11,7 +11,6 @@
 #include "state/commands/alloc.h"
 #include "state/commands/run.h"
 #include "state/commands/settings.h"
-#include "state/features.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -29,7 +28,7 @@ public:
     using Status = model::AllocClientStatus;
     using Starts = std::vector<std::string>;
 
-    explicit SubmissionLab(std::uint64_t level = state::kFeatureLevel) {
+    SubmissionLab() {
         cluster.fate = [this](const model::Allocation& alloc, const model::Job& job) {
             const std::uint32_t index = cluster.snapshot().alloc(alloc.id)->name_index();
             const std::string name = fmt::format("{}{}", job.id, index);
@@ -42,7 +41,6 @@ public:
             };
         };
         cluster.lead();
-        EXPECT_TRUE(cluster.command(state::commands::ClusterMetaSet{.feature_level = level}));
         model::Node row = sched::testing::make_node(Uuid::derived(Uuid{}, 1), "n", 2000, 1000);
         row.node_resources->cpu->total_cpu_cores = 2;
         row.node_resources->cpu->reservable_cpu_cores = {0, 1};
@@ -199,13 +197,6 @@ TEST_F(SubmissionControls, NumbersAreConsecutiveAndLast) {
     EXPECT_EQ(items("b").number, 2);
     EXPECT_EQ(items("b").items.at(2).number, 4);
     EXPECT_EQ(model::item_number(stored("b"), 3), 0);
-}
-
-TEST(SubmissionNumbers, WaitForTheFeatureLevel) {
-    SubmissionLab lab(11);
-    lab.submit(SubmissionLab::command("a"));
-    EXPECT_FALSE(lab.stored("a").meta.contains(model::kNumbersMeta));
-    EXPECT_EQ(lab.cluster.snapshot().cluster_meta().last_item_number, 0);
 }
 
 TEST_F(SubmissionControls, EachConditionStartsOrEndsItsJob) {
@@ -456,13 +447,6 @@ TEST_F(SubmissionControls, AnItemThatFailsUnderItsOldLimitsRunsOnceMore) {
     EXPECT_EQ(take_starts().size(), 3U);
     EXPECT_EQ(outcomes("a"), "failed: failed succeeded");
     EXPECT_EQ(items("a").items.at(0).memory_mb, 20);
-}
-
-TEST(ArrayRepairs, WaitForTheFeatureLevel) {
-    SubmissionLab lab(state::kArrayRepairsLevel - 1);
-    lab.submit(SubmissionLab::submitted_array(4));
-    lab.submit(SubmissionLab::with_memory(lab.stored("a"), 20));
-    EXPECT_EQ(lab.stored("a").version, 1U);
 }
 
 TEST_F(SubmissionControls, AnArrayHaltsAtItsFailureLimitUntilItIsResumed) {

@@ -9,6 +9,8 @@
 #include "sched/scheduler.h"
 #include "sched/testing/world.h"
 #include "server/leader.h"
+#include "state/commands/settings.h"
+#include "state/features.h"
 #include "state/store.h"
 
 #include <algorithm>
@@ -102,6 +104,11 @@ public:
     void post(LeaderEvent event) { queue_.push_back(std::move(event)); }
 
     void lead() {
+        // As in an agent, the leader's services start only from the floor on.
+        if (state::feature_level(store_.snapshot()) < state::kFloorLevel) {
+            const state::commands::ClusterMetaSet raise{.feature_level = state::kFloorLevel};
+            static_cast<void>(apply(state::make_command(raise, wall), std::nullopt));
+        }
         handle(BecameLeader{store_.snapshot(), Term{++term_}, term_ * 77});
         settle();
     }

@@ -10,7 +10,6 @@
 #include "state/commands/deployment.h"
 #include "state/commands/eval.h"
 #include "state/commands/replacement.h"
-#include "state/features.h"
 
 #include <fmt/format.h>
 
@@ -388,10 +387,10 @@ void make_it_fail(
         };
     }
     command.update = model::DeploymentStatusUpdate{
-        d.id,
-        DeploymentStatus::Failed,
-        std::move(rollback.description),
-        state::feature_level(snapshot) >= state::kLevelOfRecoveredDeployments
+        .deployment_id = d.id,
+        .status = DeploymentStatus::Failed,
+        .status_description = std::move(rollback.description),
+        .may_recover = true
     };
 }
 

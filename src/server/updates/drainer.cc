@@ -265,11 +265,10 @@ private:
             return;
         }
         moves_.items.push_back(
-            forced ? state::commands::TransitionItem{
-                         .alloc_id = alloc.id(),
-                         .transition = {.migrate = true, .force_reschedule = true}
-                     }
-                   : planned_replacement(snapshot_, alloc, model::ReplacementOwner::Drain)
+            forced
+                ? state::commands::
+                      TransitionItem{.alloc_id = alloc.id(), .transition = {.migrate = true, .force_reschedule = true}}
+                : planned_replacement(alloc, model::ReplacementOwner::Drain)
         );
         if (woken_.emplace(alloc.namespace_(), alloc.job_id()).second) {
             const auto job = snapshot_.job(alloc.namespace_(), alloc.job_id());

@@ -3,7 +3,6 @@
 #include "server/updates/restarts.h"
 #include "server/verdicts/verdicts.h"
 #include "state/commands/settings.h"
-#include "state/features.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -17,12 +16,11 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-/// A node has room for one instance. The parameter is the feature level.
-class FullCluster : public ::testing::TestWithParam<std::uint64_t> {
+/// A node has room for one instance.
+class FullCluster : public ::testing::Test {
 protected:
     void SetUp() override {
         cluster.lead();
-        ASSERT_TRUE(cluster.command(state::commands::ClusterMetaSet{.feature_level = GetParam()}));
         cluster.fate = [this](const auto&, const auto&) { return fate; };
         group().tasks[0].resources->cpu = 5000;
         group().update = model::UpdateStrategy{
@@ -84,9 +82,7 @@ protected:
     model::Job job = sched::testing::make_job("web", "service", 1);
 };
 
-INSTANTIATE_TEST_SUITE_P(Levels, FullCluster, ::testing::Values(9, state::kFeatureLevel));
-
-TEST_P(FullCluster, AllocStopStopsAtOnce) {
+TEST_F(FullCluster, AllocStopStopsAtOnce) {
     const Uuid only = add_node();
     const Uuid first = deploy().at(0);
     ASSERT_TRUE(cluster.command(state::commands::NodeEligibilityUpdate{
@@ -99,7 +95,7 @@ TEST_P(FullCluster, AllocStopStopsAtOnce) {
     EXPECT_EQ(cluster.live("web").size(), 1U);
 }
 
-TEST_P(FullCluster, ADrainStopsWhatNoOtherNodeCouldRun) {
+TEST_F(FullCluster, ADrainStopsWhatNoOtherNodeCouldRun) {
     const Uuid drained = add_node();
     add_node(1000);
     deploy();
@@ -109,7 +105,7 @@ TEST_P(FullCluster, ADrainStopsWhatNoOtherNodeCouldRun) {
     EXPECT_FALSE(node(drained).drain_strategy);
 }
 
-TEST_P(FullCluster, ADrainWaitsForANodeThatIsStillIneligible) {
+TEST_F(FullCluster, ADrainWaitsForANodeThatIsStillIneligible) {
     const Uuid maintained = add_node();
     admin.drain(maintained, hours(1));
     const Uuid drained = add_node();
@@ -122,7 +118,7 @@ TEST_P(FullCluster, ADrainWaitsForANodeThatIsStillIneligible) {
     EXPECT_FALSE(node(drained).drain_strategy);
 }
 
-TEST_P(FullCluster, ADrainStopsOnlyWithinItsLimitAndNamesItsWait) {
+TEST_F(FullCluster, ADrainStopsOnlyWithinItsLimitAndNamesItsWait) {
     const Uuid drained = add_node(16'000);
     group().count = 3;
     deploy();
@@ -132,7 +128,7 @@ TEST_P(FullCluster, ADrainStopsOnlyWithinItsLimitAndNamesItsWait) {
     EXPECT_THAT(node(drained).events.back().message, HasSubstr("waits for room for web.g"));
 }
 
-TEST_P(FullCluster, ADrainWaitsForRoomThatAnotherJobUses) {
+TEST_F(FullCluster, ADrainWaitsForRoomThatAnotherJobUses) {
     add_node();
     fill_node();
     const Uuid drained = add_node();
@@ -147,7 +143,7 @@ TEST_P(FullCluster, ADrainWaitsForRoomThatAnotherJobUses) {
     EXPECT_FALSE(node(drained).drain_strategy);
 }
 
-TEST_P(FullCluster, ADrainStopsWhatCannotMoveLast) {
+TEST_F(FullCluster, ADrainStopsWhatCannotMoveLast) {
     add_node();
     fill_node();
     const Uuid drained = add_node(16'000);
@@ -164,7 +160,7 @@ TEST_P(FullCluster, ADrainStopsWhatCannotMoveLast) {
     EXPECT_FALSE(node(drained).drain_strategy);
 }
 
-TEST_P(FullCluster, WhatCannotMoveHasTimeToStopBeforeTheDeadline) {
+TEST_F(FullCluster, WhatCannotMoveHasTimeToStopBeforeTheDeadline) {
     add_node();
     fill_node();
     const Uuid drained = add_node(16'000);
@@ -178,7 +174,7 @@ TEST_P(FullCluster, WhatCannotMoveHasTimeToStopBeforeTheDeadline) {
     EXPECT_THAT(cluster.live("db"), IsEmpty());
 }
 
-TEST_P(FullCluster, ACancelledDrainStopsNothingLater) {
+TEST_F(FullCluster, ACancelledDrainStopsNothingLater) {
     add_node();
     fill_node();
     const Uuid drained = add_node();
@@ -194,7 +190,7 @@ TEST_P(FullCluster, ACancelledDrainStopsNothingLater) {
     EXPECT_FALSE(snapshot.alloc(first)->details().desired_transition.migrate.value_or(false));
 }
 
-TEST_P(FullCluster, TheLimitIsCheckedAgainWhenRoomAppears) {
+TEST_F(FullCluster, TheLimitIsCheckedAgainWhenRoomAppears) {
     add_node();
     add_node();
     group().count = 2;
@@ -210,7 +206,7 @@ TEST_P(FullCluster, TheLimitIsCheckedAgainWhenRoomAppears) {
     EXPECT_FALSE(node(drained).drain_strategy);
 }
 
-TEST_P(FullCluster, ARollbackStopsFirstAndSaysSo) {
+TEST_F(FullCluster, ARollbackStopsFirstAndSaysSo) {
     add_node();
     add_node();
     group().update->canary = 1;
@@ -226,7 +222,7 @@ TEST_P(FullCluster, ARollbackStopsFirstAndSaysSo) {
     EXPECT_EQ(deployment().job_version, 2U);
 }
 
-TEST_P(FullCluster, ANewVersionStillWaitsForItsCanary) {
+TEST_F(FullCluster, ANewVersionStillWaitsForItsCanary) {
     add_node();
     group().update->canary = 1;
     const std::vector<Uuid> before = deploy();
@@ -235,7 +231,7 @@ TEST_P(FullCluster, ANewVersionStillWaitsForItsCanary) {
     EXPECT_EQ(deployment().status, model::DeploymentStatus::Running);
 }
 
-TEST_P(FullCluster, TwoGroupsExchangeTheirPorts) {
+TEST_F(FullCluster, TwoGroupsExchangeTheirPorts) {
     add_node(12'000);
     group().networks.emplace_back().reserved_ports.push_back({.label = "http", .value = 7001});
     job.task_groups.push_back(group());
@@ -248,7 +244,7 @@ TEST_P(FullCluster, TwoGroupsExchangeTheirPorts) {
     EXPECT_EQ(deployment().status, model::DeploymentStatus::Successful);
 }
 
-TEST_P(FullCluster, AChangedCheckAppliesInPlace) {
+TEST_F(FullCluster, AChangedCheckAppliesInPlace) {
     add_node();
     group().update->canary = 1;
     group().services.emplace_back().name = "web";
@@ -260,7 +256,7 @@ TEST_P(FullCluster, AChangedCheckAppliesInPlace) {
     EXPECT_EQ(deployment().job_version, 1U);
 }
 
-TEST_P(FullCluster, ARestartThatStopsFirstEndsAtTheFirstFailure) {
+TEST_F(FullCluster, ARestartThatStopsFirstEndsAtTheFirstFailure) {
     add_node();
     add_node();
     group().count = 2;
@@ -279,7 +275,7 @@ TEST_P(FullCluster, ARestartThatStopsFirstEndsAtTheFirstFailure) {
     );
 }
 
-TEST_P(FullCluster, ASystemJobIsUpdatedWhereItFits) {
+TEST_F(FullCluster, ASystemJobIsUpdatedWhereItFits) {
     add_node(1000);
     add_node(5500);
     add_node();
@@ -293,7 +289,7 @@ TEST_P(FullCluster, ASystemJobIsUpdatedWhereItFits) {
     EXPECT_THAT(deployment().status_description, HasSubstr("without room: n1, n2"));
 }
 
-TEST_P(FullCluster, BatchWorkWithoutAttemptsRunsAtMostOnce) {
+TEST_F(FullCluster, BatchWorkWithoutAttemptsRunsAtMostOnce) {
     const Uuid drained = add_node();
     job.type = "batch";
     group().update.reset();
@@ -306,7 +302,7 @@ TEST_P(FullCluster, BatchWorkWithoutAttemptsRunsAtMostOnce) {
     EXPECT_THAT(cluster.live("web"), IsEmpty());
 }
 
-TEST_P(FullCluster, AStickyInstanceLeavesItsDrainedNode) {
+TEST_F(FullCluster, AStickyInstanceLeavesItsDrainedNode) {
     const Uuid drained = add_node();
     group().ephemeral_disk->sticky = true;
     deploy();
@@ -317,7 +313,7 @@ TEST_P(FullCluster, AStickyInstanceLeavesItsDrainedNode) {
     EXPECT_EQ(cluster.live("web").size(), 1U);
 }
 
-TEST_P(FullCluster, AStickyInstanceNamesTheCommandThatGivesUpItsDisk) {
+TEST_F(FullCluster, AStickyInstanceNamesTheCommandThatGivesUpItsDisk) {
     const Uuid home = add_node();
     group().ephemeral_disk->sticky = true;
     const Uuid first = deploy().at(0);
@@ -340,7 +336,7 @@ TEST_P(FullCluster, AStickyInstanceNamesTheCommandThatGivesUpItsDisk) {
     EXPECT_EQ(cluster.live("web").size(), 1U);
 }
 
-TEST_P(FullCluster, PurgingANodeReleasesAnInstanceThatIsNeverReplaced) {
+TEST_F(FullCluster, PurgingANodeReleasesAnInstanceThatIsNeverReplaced) {
     const Uuid lost = add_node();
     group().disconnect = model::DisconnectStrategy{.replace = false};
     const Uuid first = deploy().at(0);

@@ -7,7 +7,6 @@
 #include "sched/reconcile/group_capacity.h"
 #include "server/nodes/node_evals.h"
 #include "state/commands/replacement.h"
-#include "state/features.h"
 #include "state/queries/instances.h"
 #include "state/queries/replacements.h"
 
@@ -225,18 +224,14 @@ private:
 
 }  // namespace
 
-bool is_replaced_beside(const state::Snapshot& snapshot, const AllocView& alloc) {
+bool is_replaced_beside(const AllocView& alloc) {
     // This includes a canary, which may be promoted before the request is applied.
     return model::starts_successor_first(alloc.job(), alloc.group()) &&
-           alloc.client_status() == model::AllocClientStatus::Running &&
-           state::has_planned_replacements(snapshot);
+           alloc.client_status() == model::AllocClientStatus::Running;
 }
 
 state::commands::TransitionItem planned_replacement(
-    const state::Snapshot& snapshot,
-    const AllocView& alloc,
-    ReplacementOwner owner,
-    const Uuid& owner_id
+    const AllocView& alloc, ReplacementOwner owner, const Uuid& owner_id
 ) {
     // A successor that cannot get a lock on the volume would fail, and block the drain.
     const bool leaves_writable_volume =
@@ -244,17 +239,14 @@ state::commands::TransitionItem planned_replacement(
         std::ranges::any_of(alloc.group().volumes, [](const auto& entry) {
             return !entry.second.read_only;
         });
-    state::commands::TransitionItem item{
+    return {
         .alloc_id = alloc.id(),
         .transition = {.migrate = true},
         .start_first = owner == ReplacementOwner::Failover ||
-                       (!leaves_writable_volume && is_replaced_beside(snapshot, alloc))
+                       (!leaves_writable_volume && is_replaced_beside(alloc)),
+        .owner = owner,
+        .owner_id = owner_id
     };
-    if (state::has_replacement_owners(snapshot)) {
-        item.owner = owner;
-        item.owner_id = owner_id;
-    }
-    return item;
 }
 
 const model::AllocReplacement* failed_replacement(const AllocView& alloc) {

@@ -19,14 +19,11 @@
 namespace nl::server {
 
 /// Returns true if a planned replacement of the allocation starts its successor first.
-bool is_replaced_beside(const state::Snapshot& snapshot, const state::AllocView& alloc);
+bool is_replaced_beside(const state::AllocView& alloc);
 /// Returns the request to replace the allocation, in whichever order its group allows. `owner_id`
 /// is a restart's evaluation.
 state::commands::TransitionItem planned_replacement(
-    const state::Snapshot& snapshot,
-    const state::AllocView& alloc,
-    model::ReplacementOwner owner,
-    const Uuid& owner_id = {}
+    const state::AllocView& alloc, model::ReplacementOwner owner, const Uuid& owner_id = {}
 );
 /// Returns the allocation's last replacement if its successor failed, or else null.
 const model::AllocReplacement* failed_replacement(const state::AllocView& alloc);

@@ -6,7 +6,6 @@
 #include "server/updates/restarts.h"
 #include "server/verdicts/verdicts.h"
 #include "state/commands/settings.h"
-#include "state/features.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -44,8 +43,7 @@ protected:
         service.checks.emplace_back().name = "up";
     }
     model::TaskGroup& group() { return job.task_groups[0]; }
-    Uuid run_first(std::uint64_t level = state::kFeatureLevel) {
-        EXPECT_TRUE(cluster.command(state::commands::ClusterMetaSet{.feature_level = level}));
+    Uuid run_first() {
         cluster.run_job(job);
         cluster.advance(minutes(1));
         return cluster.live("web").at(0);
@@ -124,9 +122,7 @@ TEST_F(PlannedChanges, WithoutRoomForBothTheOldAllocationStopsFirst) {
     EXPECT_EQ(cluster.snapshot().eval(eval)->status, model::EvalStatus::Complete);
 }
 
-TEST_F(PlannedChanges, SingleWriterDataAndOlderServersStopTheOldAllocationFirst) {
-    const Uuid first = run_first(8);
-    EXPECT_FALSE(is_replaced_beside(cluster.snapshot(), *cluster.snapshot().alloc(first)));
+TEST_F(PlannedChanges, SingleWriterDataStopsTheOldAllocationFirst) {
     EXPECT_TRUE(model::starts_successor_first(job, group()));
     group().ephemeral_disk->sticky = true;
     EXPECT_FALSE(model::starts_successor_first(job, group()));
@@ -142,7 +138,7 @@ TEST_F(PlannedChanges, ACanaryThatIsAboutToStopCannotBePromoted) {
     const Uuid canary = deployment.task_groups.begin()->second.placed_canaries.at(0);
     state::commands::AllocDesiredTransition request;
     request.items.push_back(
-        planned_replacement(snapshot, *snapshot.alloc(canary), model::ReplacementOwner::Template)
+        planned_replacement(*snapshot.alloc(canary), model::ReplacementOwner::Template)
     );
     ASSERT_TRUE(cluster.command(request));
     state::commands::DeploymentPromote promotion;

@@ -425,7 +425,7 @@ std::vector<state::Command> Restarts::tick(
             deadline = std::max(deadline, group.deadline + grace);
             for (const state::AllocView& alloc : group.next()) {
                 moves.items.push_back(
-                    planned_replacement(snapshot, alloc, model::ReplacementOwner::Restart, id)
+                    planned_replacement(alloc, model::ReplacementOwner::Restart, id)
                 );
             }
         }

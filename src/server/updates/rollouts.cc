@@ -258,10 +258,10 @@ std::vector<state::Command> Rollouts::tick(
             any_waits |= !group.unavailable.empty() || !group.available.empty();
             looked_at += group.live;
             for (const state::AllocView& alloc : next_of(group, *job, is_updated, wall, later)) {
-                if (may_serve(alloc) && is_replaced_beside(snapshot, alloc)) {
+                if (may_serve(alloc) && is_replaced_beside(alloc)) {
                     // The successor starts with the new content.
                     replacements.items.push_back(
-                        planned_replacement(snapshot, alloc, model::ReplacementOwner::Template)
+                        planned_replacement(alloc, model::ReplacementOwner::Template)
                     );
                 } else {
                     command.turns.push_back({alloc.id(), alloc.details().rollout->waiting});

@@ -2,7 +2,6 @@
 
 #include "server/nodes/node_evals.h"
 #include "server/updates/replacements.h"
-#include "state/features.h"
 
 #include <algorithm>
 
@@ -86,12 +85,10 @@ std::optional<state::Command> request_spares(
         for (const state::AllocView alloc : snapshot.allocs_of_node(node)) {
             const auto job =
                 is_protected(alloc) ? snapshot.job(alloc.namespace_(), alloc.job_id()) : nullptr;
-            if (job == nullptr || !state::has_replacement_owners(snapshot)) {
+            if (job == nullptr) {
                 continue;
             }
-            command.items.push_back(
-                planned_replacement(snapshot, alloc, model::ReplacementOwner::Failover)
-            );
+            command.items.push_back(planned_replacement(alloc, model::ReplacementOwner::Failover));
             if (jobs.emplace(job->namespace_, job->id).second) {
                 command.evals.push_back(job_evaluation(*job, "node-update", wall, rng));
             }

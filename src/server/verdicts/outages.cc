@@ -8,7 +8,6 @@
 #include "server/nodes/connection_events.h"
 #include "server/operations/operation_list.h"
 #include "server/verdicts/evidence.h"
-#include "state/features.h"
 #include "state/launch_times.h"
 #include "state/queries/instances.h"
 #include "state/queries/network.h"
@@ -212,8 +211,7 @@ std::optional<model::Verdict> suspended_schedule(
     if (last == nullptr || last->launch <= now + kClockSkewMax) {
         return std::nullopt;
     }
-    const bool is_far = state::is_in_far_future(last->launch, now);
-    if (is_far && state::feature_level(snapshot) >= state::kLevelOfCorrectedLaunches) {
+    if (state::is_in_far_future(last->launch, now)) {
         return std::nullopt;
     }
     verdicts::Evidence evidence{
@@ -223,8 +221,7 @@ std::optional<model::Verdict> suspended_schedule(
         ),
         .until = last->launch - kClockSkewMax
     };
-    evidence.hint.argument = is_far ? fmt::format("To resume it, {}.", state::kRaiseLevelAdvice)
-                                    : "The schedule resumes by itself at that time.";
+    evidence.hint.argument = "The schedule resumes by itself at that time.";
     return verdict_of(kSuspendedRule, evidence, {job.namespace_, job.id});
 }
 

@@ -1,7 +1,6 @@
 #include "server/volumes/volume_claims.h"
 
 #include "model/csi_use.h"
-#include "state/features.h"
 #include "state/queries/csi.h"
 
 #include <algorithm>
@@ -373,7 +372,7 @@ void VolumeClaims::release(VolumePass& pass, CSIClaim claim, bool may_be_mounted
 void VolumeClaims::take_claims(VolumePass& pass) {
     const model::CSIVolume& volume = pass.volume;
     const bool is_closed = volume.kept.closed_until > pass.wall;
-    const bool can_take = !volume.id.empty() && !is_closed && state::has_csi_claims(pass.snapshot);
+    const bool can_take = !volume.id.empty() && !is_closed;
     if (!can_take && !pass.work.requests_waiting.empty()) {
         pass.again = std::min(pass.again, pass.now + kClaimRetryMax);
     }

@@ -5,7 +5,6 @@
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
-#include "state/features.h"
 
 #include <utility>
 #include <vector>

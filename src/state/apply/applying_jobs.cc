@@ -8,7 +8,6 @@
 #include "state/command.h"
 #include "state/commands/settings.h"
 #include "state/containers/row_of.h"
-#include "state/features.h"
 #include "state/queries/job_switches.h"
 
 #include <type_traits>

@@ -2,7 +2,6 @@
 #include "model/runs/steps.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
-#include "state/features.h"
 #include "state/queries/items.h"
 
 #include <utility>

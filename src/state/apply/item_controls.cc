@@ -4,7 +4,6 @@
 #include "model/runs/submission_numbers.h"
 #include "model/runs/submitted.h"
 #include "state/apply/applied_level.h"
-#include "state/features.h"
 #include "state/queries/attempts.h"
 #include "state/queries/item_controls.h"
 #include "state/queries/items.h"

@@ -5,7 +5,6 @@
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
 #include "state/apply/applied_level.h"
-#include "state/features.h"
 #include "state/queries/items.h"
 #include "state/queries/quotas.h"
 

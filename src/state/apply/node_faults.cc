@@ -3,7 +3,6 @@
 #include "model/runs/node_faults.h"
 #include "model/runs/submission.h"
 #include "state/apply/applied_level.h"
-#include "state/features.h"
 
 #include <algorithm>
 

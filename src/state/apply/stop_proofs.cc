@@ -4,7 +4,6 @@
 #include "model/runs/node_faults.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
-#include "state/features.h"
 
 #include <algorithm>
 #include <utility>

@@ -9,7 +9,6 @@
 #include "state/apply/node_faults.h"
 #include "state/apply/stop_proofs.h"
 #include "state/commands/deployment.h"
-#include "state/features.h"
 #include "state/queries/replacements.h"
 
 #include <set>

@@ -28,15 +28,12 @@ struct TransitionItem {
     Uuid alloc_id{};
     /// Only the fields set are changed.
     model::DesiredTransition transition{};
-    /// With `migrate`: the successor starts first (model/allocation/replacement.h). Only where
-    /// has_planned_replacements() (state/features.h).
+    /// With `migrate`: the successor starts first (model/allocation/replacement.h).
     bool start_first{};
-    /// With `migrate`: creates the record of a planned replacement. Only where
-    /// has_replacement_owners().
+    /// With `migrate`: creates the record of a planned replacement.
     model::ReplacementOwner owner{};
     Uuid owner_id{};
-    /// Instead of `transition`: stops a running item, which starts again once it has exited. Only
-    /// where has_submission_controls().
+    /// Instead of `transition`: stops a running item, which starts again once it has exited.
     bool requeue{};
     NL_FIELDS(
         TransitionItem,

@@ -10,7 +10,6 @@
 #include "state/commands/alloc.h"
 #include "state/commands/job.h"
 #include "state/commands/job_amendment.h"
-#include "state/features.h"
 #include "state/queries/items.h"
 #include "state/tables.h"
 

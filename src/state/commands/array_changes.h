@@ -1,6 +1,5 @@
 #pragma once
-// Changes to an array that keep its finished items, beyond those of job_amendment.h. They require
-// has_item_records() (state/features.h).
+// Changes to an array that keep its finished items, beyond those of job_amendment.h.
 
 #include "model/job/job.h"
 #include "state/queries/items.h"

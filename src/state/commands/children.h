@@ -1,6 +1,5 @@
 #pragma once
 // Pauses, stops or retries the children of a parameterized or periodic job, many in one entry.
-// Requires has_queue_controls() (state/features.h).
 
 #include "state/command.h"
 #include "state/commands/alloc.h"

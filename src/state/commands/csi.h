@@ -1,6 +1,5 @@
 #pragma once
-// Commands about CSI volumes and their claims; proposed only where has_csi_claims()
-// (state/features.h).
+// Commands about CSI volumes and their claims.
 
 #include "model/csi.h"
 #include "state/command.h"

@@ -12,7 +12,6 @@
 #include "state/commands/job_amendment.h"
 #include "state/commands/run.h"
 #include "state/commands/settings.h"
-#include "state/features.h"
 #include "state/launch_times.h"
 #include "state/queries/items.h"
 

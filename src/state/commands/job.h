@@ -41,12 +41,12 @@ struct JobRegister {
     bool resume{};
     /// For a new job that runs as its submitter. It is deleted with the job.
     Box<VariableRow> environment{};
-    /// Pauses the job's run before any step starts. Requires has_submission_controls().
+    /// Pauses the job's run before any step starts.
     bool hold{};
     /// The job differs from the registered one only in its time limit, which then also applies to
-    /// its running items. Requires has_team_settings().
+    /// its running items.
     bool changes_time_limit{};
-    /// The value set that the job names (model/version_values.h). Requires has_version_values().
+    /// The value set that the job names (model/version_values.h).
     Box<VariableRow> values{};
 
     NL_FIELDS(
@@ -101,7 +101,7 @@ struct JobRef {
     std::string namespace_{};
     std::string job_id{};
     /// If set, the job is removed only while it is dead and has this index: one that was registered
-    /// again meanwhile stays. Only where has_command_preconditions() (state/features.h).
+    /// again meanwhile stays.
     Index job_modify_index{};
     NL_FIELDS(JobRef, (1, namespace_), (2, job_id), (3, job_modify_index))
 };
@@ -163,8 +163,7 @@ struct PeriodicLaunchUpsert {
     static constexpr CommandType kType = CommandType::PeriodicLaunchUpsert;
     PeriodicLaunch launch{};
     Box<JobRegister> registration{};
-    /// The command launches nothing, and only sets PeriodicLaunch::suspended_until. Requires
-    /// has_job_switches() (state/features.h).
+    /// The command launches nothing, and only sets PeriodicLaunch::suspended_until.
     bool sets_suspension{};
     NL_FIELDS(PeriodicLaunchUpsert, (1, launch), (2, registration), (3, sets_suspension))
 };

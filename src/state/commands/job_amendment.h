@@ -12,7 +12,6 @@ namespace nl::state::commands {
 /// differs only in its priority, its groups' `max_parallel` or, outside workflows and gangs, their
 /// counts. A lower count may drop only items that have not started, because the scheduler and the
 /// run's outcome take every allocation of the version for one of its items. `allocs` are the job's.
-/// Requires has_queue_controls() (state/features.h).
 bool only_steers(const model::Job& known, const Range<AllocRow>& allocs, const model::Job& fresh);
 
 }  // namespace nl::state::commands

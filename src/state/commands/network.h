@@ -1,5 +1,5 @@
 #pragma once
-// The command that changes the private network's records. It requires has_network_records().
+// The command that changes the private network's records.
 
 #include "state/command.h"
 #include "state/rows.h"

@@ -4,7 +4,6 @@
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/stop_proofs.h"
-#include "state/features.h"
 #include "state/node_class.h"
 
 #include <set>

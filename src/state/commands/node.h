@@ -30,7 +30,7 @@ struct NodeDeregister {
     static constexpr CommandType kType = CommandType::NodeDeregister;
     std::vector<Uuid> nodes{};
     std::vector<model::Evaluation> evals{};
-    /// Garbage collection: a node that is back meanwhile stays. Only where has_command_preconditions().
+    /// Garbage collection: a node that is back meanwhile stays.
     bool only_down{};
     NL_FIELDS(NodeDeregister, (1, nodes), (2, evals), (3, only_down))
 };

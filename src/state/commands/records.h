@@ -26,8 +26,7 @@ struct Upsert {
     static constexpr CommandType kType = Type;
     std::vector<Row> rows{};
     /// For the first rows, one by one: the modify_index of the row that this one was made of, 0 for
-    /// none. If one of them has changed since, all is refused with Conflict. Only where
-    /// has_command_preconditions() (state/features.h).
+    /// none. If one of them has changed since, all is refused with Conflict.
     std::vector<Index> expected{};
     NL_FIELDS(Upsert, (1, rows), (2, expected))
 };

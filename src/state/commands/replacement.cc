@@ -2,7 +2,6 @@
 
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
-#include "state/features.h"
 #include "state/queries/replacements.h"
 
 #include <string_view>

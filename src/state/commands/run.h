@@ -1,7 +1,6 @@
 #pragma once
 // Commands for workflow runs. A run starts when its job version is registered
-// (Applying::begin_run), and the leader drives its steps (server/runs/steps.h). All require
-// workflows_have_runs() (state/features.h).
+// (Applying::begin_run), and the leader drives its steps (server/runs/steps.h).
 
 #include "model/allocation/evaluation.h"
 #include "model/runs/run.h"
@@ -32,7 +31,7 @@ struct StepChange {
     Uuid taken_from{};
     /// The step's expected modify_index. The change is skipped if it differs.
     Index seen{};
-    /// Sets RunStep::reused unless it is empty. Requires has_item_records().
+    /// Sets RunStep::reused unless it is empty.
     std::vector<model::ReusedItem> reused{};
 
     NL_FIELDS(
@@ -86,7 +85,7 @@ struct RunControl {
     /// Finished steps to retry. This reopens the run.
     std::vector<StepAgain> again{};
     /// Items to cancel in a run of one step, and the evaluation that gives up their places in the
-    /// queue. Items that have succeeded are skipped. Requires has_submission_controls().
+    /// queue. Items that have succeeded are skipped.
     std::vector<std::uint32_t> cancelled_items{};
     std::vector<model::Evaluation> evals{};
 

@@ -5,7 +5,6 @@
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
 #include "state/commands/team_limits.h"
-#include "state/features.h"
 #include "state/queries/quota_storage.h"
 
 #include <algorithm>

@@ -1,5 +1,5 @@
 #pragma once
-// The command that sets the limits of a team's members. It requires feature level 12.
+// The command that sets the limits of a team's members.
 
 #include "model/runs/team_settings.h"
 #include "state/command.h"
@@ -19,7 +19,7 @@ struct TeamLimitsSet {
     static constexpr CommandType kType = CommandType::TeamLimitsSet;
     std::optional<std::string> quota{};
     std::optional<Duration> max_run_time{};
-    /// Replaces all settings. Requires has_team_settings().
+    /// Replaces all settings.
     Box<model::TeamSettings> settings{};
     NL_FIELDS(TeamLimitsSet, (1, quota), (2, max_run_time), (3, settings))
 };

@@ -7,7 +7,7 @@
 namespace nl::state {
 
 /// The key in the job's meta whose value is "EARLIER:OWN". While the job's own hash is OWN, its
-/// work is EARLIER, so any further change of the job is new work. Requires has_changed_inputs().
+/// work is EARLIER, so any further change of the job is new work.
 inline constexpr const char* kContinuedWorkMeta = "nomad_lite_continued_work";
 
 /// Gives `job` the work of `earlier`. It sets the key only if their hashes differ. Both jobs must

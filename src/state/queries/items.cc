@@ -10,7 +10,6 @@
 #include "model/runs/submitted.h"
 #include "model/runs/submitter_notes.h"
 #include "state/apply/applied_level.h"
-#include "state/features.h"
 #include "state/queries/attempts.h"
 #include "state/queries/continued_work.h"
 #include "state/queries/instances.h"

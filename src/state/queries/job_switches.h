@@ -1,6 +1,6 @@
 #pragma once
 // Two switches that last through a job's versions, and end when the job is purged: a suspended
-// schedule, and maintenance mode. Both require has_job_switches() (state/features.h).
+// schedule, and maintenance mode.
 
 #include "state/snapshot.h"
 

@@ -1,7 +1,6 @@
 #include "state/queries/quota_storage.h"
 
 #include "state/apply/applied_level.h"
-#include "state/features.h"
 #include "state/tables.h"
 
 #include <fmt/format.h>

@@ -20,7 +20,7 @@ Result<void> check_storage(
 );
 
 /// Like check_storage(), for a command being applied in the local region. Always succeeds below
-/// kStorageQuotaLevel (state/features.h), so that all servers get the same result.
+/// kStorageQuotaLevel (state/apply/applied_level.h), so that all servers get the same result.
 Result<void> check_applied_storage(
     const Tables& tables, std::string_view ns, const HeldStorage& more
 );

@@ -3,17 +3,11 @@
 // index and watches of the namespaces table.
 
 #include "model/sentinel_policy.h"
-#include "state/features.h"
 #include "state/snapshot.h"
 
 #include <string_view>
 
 namespace nl::state {
-
-/// Returns true if all servers support admission policies.
-inline bool has_sentinel_policies(const Snapshot& snapshot) {
-    return feature_level(snapshot) >= kSentinelLevel;
-}
 
 /// Returns the admission policy with this name, or null if it does not exist.
 const model::SentinelPolicy* sentinel_policy(const Snapshot& snapshot, std::string_view name);

@@ -7,7 +7,6 @@
 #include "state/apply/scaling_policies.h"
 #include "state/apply/use_keeper.h"
 #include "state/containers/row_of.h"
-#include "state/features.h"
 #include "state/saving/saved.h"
 #include "state/store.h"
 

@@ -1,7 +1,6 @@
 #include "base/codec.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/disk_records.h"
-#include "state/features.h"
 #include "state/saving/saved.h"
 #include "state/store.h"
 #include "state/version.h"

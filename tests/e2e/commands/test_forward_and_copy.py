@@ -17,12 +17,11 @@ import pytest
 from driver_support import job, run, running, start_agent, wait_driver
 from engines import RealEngine, usable
 from forwarding import forward, running_forwarder
-from harness import BINARY, DEADLINE, Cluster, earlier_release, free_port, unmount_leftovers, until
+from harness import BINARY, DEADLINE, Cluster, free_port, unmount_leftovers, until
 from marks import needs_exec
 from team import needs_machines, team_machines
 
 pytestmark = needs_exec
-OLD = earlier_release("5a15e72")
 NOBODY = 65534
 AS_NOBODY = {"user": NOBODY, "group": NOBODY, "extra_groups": [], "cwd": "/"}
 # It responds only after the end of the request, with the request in reverse.
@@ -284,17 +283,3 @@ def test_a_member_reaches_only_an_own_job():
         lab.wait_running("two", own)
         with running_forwarder(lab.login("two", f"exec nomad-lite port-forward {own} :8888")) as forwarder:
             assert "no process of the allocation listens" in forwarder.output()
-
-
-@pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY does not name 5a15e72")
-@pytest.mark.parametrize("older", ["servers", "node"])
-def test_an_older_agent_is_named(older, tmp_path):
-    with Cluster(OLD if older == "servers" else None) as cluster:
-        [server] = cluster.start_servers(1)
-        cluster.binary = OLD
-        cluster.start_clients(1)
-        server.api().wait_leader()
-        running(server, run(server, job("idle", "raw_exec", {"command": "/bin/sleep", "args": ["1000"]}, "service")))
-        for command in (("port-forward", "idle", ":80"), ("cp", "idle:local", str(tmp_path)), ("cp", __file__, "idle:local")):
-            refused = server.cli(*command, check=False)
-            assert refused.returncode == 1 and re.search(rf"{older} (is|are) too old", refused.stderr), refused.stderr

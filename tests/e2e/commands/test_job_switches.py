@@ -4,12 +4,9 @@ import os
 import signal
 import time
 
-import pytest
 from balancer_support import Balancer
 from driver_support import job, run, wait_ready
-from harness import BINARY, Cluster, earlier_release, free_port, until
-
-OLD = earlier_release("5a15e72")
+from harness import Cluster, until
 
 
 def test_maintenance_lasts_until_it_is_switched_off(tmp_path):
@@ -118,27 +115,3 @@ def test_a_suspended_schedule_starts_nothing_and_makes_up_for_nothing():
         assert "has passed" in agent.cli("job", "periodic", "suspend", "-until", "2020-01-01", "report", check=False).stderr
         run(agent, job("once", "raw_exec", {"command": "/bin/true"}))
         assert "has no schedule" in agent.cli("job", "periodic", "suspend", "once", check=False).stderr
-
-
-@pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY does not name 5a15e72")
-def test_the_switches_wait_for_the_whole_upgrade():
-    with Cluster(OLD) as cluster:
-        [server] = cluster.start_servers(1)
-        cluster.start_clients(1, client=f'publish {{\n http = "127.0.0.1:{free_port()}"\n}}\n')
-        server.api().wait("the node", "/v1/nodes", lambda nodes: nodes[0]["Status"] == "ready")
-        run(server, scheduled("report", Specs=["@yearly"]))
-        commands = (("job", "periodic", "suspend", "report"), ("maintenance", "on", "report"))
-
-        def refusals():
-            results = [server.cli(*command, check=False) for command in commands]
-            assert [one.returncode for one in results] == [1, 1]
-            return [one.stderr for one in results]
-        assert all("servers are too old" in text for text in refusals())
-        server.terminate()
-        server.arguments[0] = BINARY
-        server.start()
-        server.api().wait_leader()
-        assert all("cluster upgrade -finalize" in text for text in refusals())
-        server.api().finalize_upgrade()
-        assert "too old for maintenance mode" in server.cli(*commands[1], check=False).stderr
-        server.cli(*commands[0])

@@ -2,10 +2,9 @@
 import json
 
 import pytest
-from harness import Cluster, earlier_release, until
+from harness import Cluster, until
 
 SECOND = 10**9
-OLD = earlier_release("6f2c3d3")
 ONCE = {"RestartPolicy": {"Attempts": 0, "Mode": "fail"}, "ReschedulePolicy": {"Attempts": 0}}
 
 
@@ -83,43 +82,6 @@ def test_a_resumed_run_hands_out_nothing_of_a_removed_input_or_of_other_metadata
     run(["a"], "tue", resume=True)
     assert agent.cli("job", "outputs", "-to", str(tmp_path / "later"), "trimmed", "**/out")
     assert [file.read_text() for file in (tmp_path / "later").rglob("out")] == ["a tue\n"]
-
-
-@pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY names no older program")
-def test_an_older_node_gets_all_files_of_a_resumed_array_or_none(tmp_path):
-    gate = tmp_path / "gate"
-    work = group(f"echo $NOMAD_EACH > $NOMAD_ALLOC_DIR/out; [ $NOMAD_EACH = a -o -e {gate} ]", Each=["a", "b"], Output=["alloc/out"])
-
-    def gather(source, node="client2", **more):
-        task = {"Artifacts": [{"GetterSource": f"from::{source}/out", "RelativeDest": "local/in"}]}
-        where = [{"LTarget": "${node.unique.name}", "RTarget": node, "Operand": "="}]
-        return group(f"cat $NOMAD_TASK_DIR/in/*/out > {tmp_path}/all", name="gather", task=task, Constraints=where, **more)
-
-    def fail_and_resume(name, *groups):
-        gate.unlink(missing_ok=True)
-        submit(server, name, *groups)
-        assert ended(server, name)["Status"] == "failed"
-        gate.touch()
-        submit(server, name, *groups, resume=True, MaxRunDuration=3600 * SECOND)
-        return ended(server, name)
-
-    with Cluster() as cluster:
-        (server,) = cluster.start_servers(1)
-        cluster.start_clients(1)
-        cluster.binary = OLD
-        cluster.start_clients(1)
-        server.api().wait("both nodes", "/v1/nodes", lambda nodes: sum(node["Status"] == "ready" for node in nodes) == 2)
-        assert fail_and_resume("sweep", work, gather("g", After=[{"Name": "g"}]))["Status"] == "complete"
-        assert started(tmp_path / "all") == ["a", "b"]
-
-        # Nothing reads this array's files when it resumes, so the servers learn of the reader too late.
-        assert fail_and_resume("alone", work)["Reused"] == 1
-        submit(server, "reader", gather("job.alone/g"))
-        assert ended(server, "reader")["Status"] == "failed"
-        assert "upgrade this node" in json.dumps(server.api().get("/v1/job/reader/allocations"))
-        (tmp_path / "all").unlink()
-        submit(server, "upgraded", gather("job.alone/g", "client1"))
-        assert ended(server, "upgraded")["Status"] == "complete" and started(tmp_path / "all") == ["a", "b"]
 
 
 def test_a_timeout_is_a_failure_that_outlasts_garbage_collection(agent, tmp_path):

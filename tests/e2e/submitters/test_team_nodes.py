@@ -2,8 +2,8 @@
 import hashlib
 import hmac
 
-import pytest
-from harness import BINARY, earlier_release, until
+from harness import BINARY, until
+from releases import LAST_RELEASE, needs_last_release
 from team import SOCKET, UIDS, needs_machines, team_machines
 
 pytestmark = needs_machines
@@ -58,11 +58,10 @@ def test_a_job_runs_on_another_node_only_with_trust_its_directory_and_its_uid():
         assert_untrusted()
 
 
-@pytest.mark.skipif(not earlier_release("16e6ff0"), reason="NL_OLD_BINARY names no older program")
-def test_a_team_is_opt_in_and_waits_for_the_upgrade_to_be_final():
-    old = earlier_release("16e6ff0")
+@needs_last_release
+def test_a_team_is_opt_in_after_an_upgrade():
     with team_machines(2, install=False) as (first, second):
-        first.run(old, "install")
+        first.run(LAST_RELEASE, "install")
         until("the node", first.ready_nodes)
         first.run_sleeper("service")
         alloc = until("the service", lambda: first.running("service"))["gpu1"]
@@ -70,13 +69,8 @@ def test_a_team_is_opt_in_and_waits_for_the_upgrade_to_be_final():
         first.run("test", "!", "-e", SOCKET)
         assert "install -users" in first.here("one", "true", code=1).stderr
         assert first.cli("job", "submit", "-wait", "id -un; test ! -e /var/lib/home").stdout == "nobody\n"
-        assert "-finalize" in first.installed_cli("install", "-users", "lab", code=1)
-        assert "-finalize" in first.refused("job", "stop", "-item", "a", "service")
-        assert "-finalize" in first.refused("job", "submit", "-after", "service", "true")
-        assert "-finalize" in first.refused("user", "limits", "-time", "1h")
 
-        until("the finalization", lambda: first.cli("cluster", "upgrade", "-finalize", check=False).returncode == 0)
-        second.run(old, *first.invite())
+        second.run(LAST_RELEASE, *first.invite())
         until("the older node", lambda: len(first.ready_nodes()) == 2)
         assert "groupadd" in first.installed_cli("install", "-users", "nosuchgroup", code=1)
         assert "raw_exec" in first.installed_cli("install", "-users", "lab")

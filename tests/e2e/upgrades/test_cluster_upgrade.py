@@ -10,12 +10,12 @@ import netns
 import pytest
 from drill.observers import HOST, Client
 from drill.workloads import SHOP
-from harness import BINARY, earlier_release, until
+from harness import BINARY, until
 from installed import CRASHES, SSHD, ManagedMachine, variant
 from postgres_support import PROGRAMS
 from private_network import Place, Site, long_test
+from releases import LAST_RELEASE, needs_last_release
 
-OLD = earlier_release("6f2c3d3")
 PUBLISH = 'client {\n  cpu_total_compute = 8000\n  publish {\n    http = "0.0.0.0:80"\n  }\n}\n'
 CHECK = 'check {\n  type = "tcp"\n  interval = "1s"\n  timeout = "5s"\n}'
 DATABASE = f"""job "db" {{
@@ -94,7 +94,7 @@ class Shop:
         return [one for one in allocations if one["ClientStatus"] == "running"]
 
     @contextlib.contextmanager
-    def step(self, name, replaces_tasks=False, restarts_old_dns=False):
+    def step(self, name, replaces_tasks=False):
         """Checks that the block loses no row, and restarts no task and fails no request unless it may."""
         def starts():
             return {one["ID"]: [(task["StartedAt"], task["Restarts"]) for task in one["TaskStates"].values()] for one in self.running()}
@@ -105,9 +105,7 @@ class Shop:
         until(f"orders after {name}", lambda: all(self.client.works(ended, one) for one in self.machines))
         failed = self.client.failures(began, self.machines)
         print(f"{name}: {len(failed)} of {sum(one.began >= began for one in self.client.attempts)} requests failed in {ended - began:.0f} s")
-        # The site answers with 500 if it cannot look the database up. Every other error is the load balancer's.
-        unexcused = [one for one in failed if not (restarts_old_dns and one.error == "status 500")]
-        assert not unexcused, f"{name}: {[(one.machine.name, round(one.began - began), one.error) for one in unexcused]}"
+        assert not failed, f"{name}: {[(one.machine.name, round(one.began - began), one.error) for one in failed]}"
         confirmed = set(self.client.confirmed)
         assert confirmed <= set(self.client.stored(self.machines[0])), f"{name} lost rows"
         after = starts()
@@ -115,17 +113,17 @@ class Shop:
 
 
 def install_the_last_release(first, *others):
-    first.run(os.path.abspath(OLD), "install")
+    first.run(os.path.abspath(LAST_RELEASE), "install")
     until("the first node", lambda: "ready" in first.installed_cli("node", "status", code=None))
     for other in others:
         (line,) = [line for line in first.installed_cli("cluster", "invite", "-server").splitlines() if line.startswith("nomad-lite install")]
-        other.run(os.path.abspath(OLD), *line.split()[1:])
+        other.run(os.path.abspath(LAST_RELEASE), *line.split()[1:])
     until("three voters", lambda: first.installed_cli("operator", "raft", "list-peers", code=None).count("true") == 3, 90)
     until("the links", lambda: first.installed_cli("network", "status", code=None).count("2 direct") == 3, 90)
 
 
 @long_test
-@pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY names no older program")
+@needs_last_release
 @pytest.mark.skipif(bool(netns.why_not()) or not (PROGRAMS and os.path.exists(SSHD)), reason="needs root and sshd (NL_SSHD names another one), and PostgreSQL")
 def test_three_machines_of_the_last_release_are_upgraded_over_ssh():
     with Site(3) as site, contextlib.ExitStack() as stack:
@@ -143,9 +141,9 @@ def test_three_machines_of_the_last_release_are_upgraded_over_ssh():
         def all_run(program):
             return all(one.runs(program) for one in machines)
 
-        with shop.step("the upgrade", restarts_old_dns=True):
+        with shop.step("the upgrade"):
             print(said := a.run(BINARY, *upgrade))
-            assert "-rollback` undoes the upgrade" in said and all_run(BINARY)
+            assert "Every machine runs this program" in said and all_run(BINARY)
         with shop.step("a deployment", replaces_tasks=True):
             shop.deploy("2")
         with shop.step("a drain", replaces_tasks=True):
@@ -153,17 +151,14 @@ def test_three_machines_of_the_last_release_are_upgraded_over_ssh():
             a.installed_cli("node", "drain", "-enable", "-yes", node)
             until("the replacement", lambda: sum(one["NodeID"] != node for one in shop.running()) == 3)
             a.installed_cli("node", "eligibility", "-enable", node)
-        with shop.step("the rollback", restarts_old_dns=True):
+        with shop.step("the rollback"):
             a.installed_cli(*upgrade, "-rollback")
-            assert all_run(OLD)
-        with shop.step("a program that crashes", restarts_old_dns=True):
-            assert "which is running again" in a.run(variant(site.folder, CRASHES), *upgrade, code=1) and all_run(OLD)
-        with shop.step("the second upgrade", restarts_old_dns=True):
+            assert all_run(LAST_RELEASE)
+        with shop.step("a program that crashes"):
+            assert "which is running again" in a.run(variant(site.folder, CRASHES), *upgrade, code=1) and all_run(LAST_RELEASE)
+        with shop.step("the second upgrade"):
             a.run(BINARY, *upgrade)
             assert all_run(BINARY)
-        with shop.step("raising the feature level"):
-            a.installed_cli("cluster", "upgrade", "-finalize")
-            assert "the upgrade is final" in a.installed_cli(*upgrade, "-rollback", code=1) and all_run(BINARY)
         with shop.step("an upgrade between two new builds"):
             newer = variant(site.folder, b"newer")
             a.run(newer, *upgrade)

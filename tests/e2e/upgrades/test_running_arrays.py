@@ -1,12 +1,10 @@
 """Arrays that the last release has started finish after an upgrade, and after its rollback."""
-import shutil
-
 import pytest
-from harness import BINARY, earlier_release, until
+from harness import BINARY, until
+from releases import LAST_RELEASE, needs_last_release
 from team import needs_machines, team_machines
 
-OLD = earlier_release("eb4769b")
-pytestmark = [needs_machines, pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY does not name eb4769b")]
+pytestmark = [needs_machines, needs_last_release]
 ITEMS = 9
 # The test decides when each item ends. Every third item prints nothing.
 ITEM = """echo $1 >> /var/lib/array/starts
@@ -54,7 +52,7 @@ class Array:
 @pytest.mark.parametrize(("mode", "last_step"), [("member", "-rollback"), ("member", "-finalize"), ("driver", "-rollback")])
 def test_each_item_runs_once(mode, last_step):
     with team_machines(install=False) as (machine,):
-        machine.run(OLD, "install", "-users", "lab")
+        machine.run(LAST_RELEASE, "install", "-users", "lab")
         machine.wait_for_team()
         array = Array(machine, mode)
         array.end_items(1)
@@ -64,35 +62,9 @@ def test_each_item_runs_once(mode, last_step):
         array.end_items(4)
 
         until(last_step, lambda: machine.cli("cluster", "upgrade", last_step, check=False).returncode == 0)
-        assert machine.runs(OLD if last_step == "-rollback" else BINARY)
+        assert machine.runs(LAST_RELEASE if last_step == "-rollback" else BINARY)
         array.end_items(ITEMS)
         until("the array to end", lambda: array.summary().get("Status") == "complete")
         assert array.starts() == list(range(ITEMS))
         logs = array.cli(f"job logs {array.job}")
         assert [number for number in range(ITEMS) if f"output of {number}" in logs] == [number for number in range(ITEMS) if number % 3]
-
-
-@pytest.mark.parametrize("is_upgraded", [False, True], ids=["old-servers", "not-final"])
-def test_the_new_commands_before_the_upgrade_is_final(is_upgraded):
-    with team_machines(install=False) as (machine,):
-        machine.run(OLD, "install", "-users", "lab")
-        machine.wait_for_team()
-        array = Array(machine, "member")
-        array.end_items(2)
-        if is_upgraded:
-            machine.run(BINARY, "cluster", "upgrade")
-        shutil.copy(BINARY, array.work / "new")
-
-        def new(line, user="one", code=0):
-            return machine.sh(user, f"cd /var/lib/array/inputs; ../new job {line}", code=code)
-        assert new(f"logs -item 1 {array.job}").stdout == "output of 1\n"
-        for user, flag in (("one", "-here"), ("root", "-driver=raw_exec")):
-            assert "upgrade" in new(f"submit {flag} -max-failures 1 -each '*' false", user, code=1).stderr
-        (array.work / "inputs" / "rows.csv").write_text("name\na\n")
-        assert "-finalize" in new("submit -here -each-row rows.csv echo {name}", code=1).stderr
-        assert "The array pauses" in new(f"submit -memory 40M -resume {array.job}").stderr
-        for number in range(ITEMS):
-            (array.work / f"end.{number}").touch()
-        assert f"{ITEMS} of {ITEMS} items succeeded" in new(f"wait {array.job}").stderr
-        assert array.starts() == list(range(ITEMS))
-        assert array.job in new("runs").stdout

@@ -31,22 +31,18 @@ def test_a_stored_backlog_drains_once(tmp_path):
         api.put("/v1/jobs", batch("steps", f"echo steps-$NOMAD_ALLOC_INDEX >> {marks}", EACH, OnFailure="finish"))
         api.wait("the backlog", "/v1/evaluations?status=blocked", lambda evals: len(evals) == EACH + 4)
 
-        def upgrade(agent):
+        for agent in (*servers, node):
             agent.terminate()
             agent.arguments[0] = BINARY
+        for agent in (*servers, node):
             agent.start()
-            return cluster.leader().api()
-
-        for server in servers:
-            api = upgrade(server)
+        api = cluster.leader().api()
         until("the new leader's queue", lambda: len(api.get("/v1/queue/jobs")) == 2 * EACH + 2)
-        # The node is still of the old release when the backlog starts to move.
         (tmp_path / "go").touch()
         until("some jobs to run", lambda: len(marks.read_text().split()) >= EACH)
         api.wait("the backlog to drain", "/v1/jobs", lambda jobs: all(job["Status"] == "dead" or job["ParameterizedJob"] for job in jobs))
-        api = upgrade(node)
         api.put("/v1/jobs", batch("last", f"echo last >> {marks}"))
-        api.wait("a job on the upgraded node", "/v1/job/last", lambda job: job["Status"] == "dead")
+        api.wait("a new job", "/v1/job/last", lambda job: job["Status"] == "dead")
         expected = [f"{name}-{n}" for name in ("open", "limited", "array", "steps") for n in range(EACH)]
         assert sorted(marks.read_text().split()) == sorted([*expected, "last"])
         assert api.get("/v1/evaluations?status=failed") == [] and api.get("/v1/queue/jobs") == []

@@ -1,14 +1,10 @@
-"""A rolling upgrade: servers and nodes of an older program are replaced one by one while the cluster works.
-
-NL_OLD_BINARY names it, or several with ":" between them; `tools/build_release 369ca91` prints the path of such a program.
-"""
+"""A rolling upgrade: servers and nodes of the last release are replaced one by one while the cluster works."""
 import threading
 
-import pytest
-from harness import BINARY, ApiError, Cluster, earlier_releases, until
+from harness import BINARY, ApiError, Cluster, until
+from releases import LAST_RELEASE, needs_last_release
 
-OLD = earlier_releases()
-pytestmark = [pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY names no older program"), pytest.mark.parametrize("old", OLD)]
+pytestmark = needs_last_release
 
 
 def job(name, value):
@@ -33,11 +29,11 @@ def written(api, path, body):
     until(f"{path} to be written", look)
 
 
-def test_servers_are_upgraded_one_by_one(old):
-    with Cluster(old) as cluster:
+def test_servers_are_upgraded_and_rolled_back_one_by_one():
+    with Cluster(LAST_RELEASE) as cluster:
         cluster.start_servers(3)
         cluster.leader()
-        rounds = [(None, None), *[(server, BINARY) for server in cluster.servers]]
+        rounds = [(None, None), *[(server, binary) for binary in (BINARY, LAST_RELEASE) for server in cluster.servers]]
         for number, (server, binary) in enumerate(rounds):
             if server:
                 use(server, binary)
@@ -54,9 +50,8 @@ def test_servers_are_upgraded_one_by_one(old):
                     seen.append([(j["ID"], j["Meta"]["v"], j["ModifyIndex"]) for j in jobs])
                 return all(jobs == seen[0] for jobs in seen) and {v for _, v, _ in seen[0]} == {str(number)}
             until("every server to have the same", same)
-        cluster.leader().api().finalize_upgrade()
         for at, one in enumerate(cluster.servers):
-            assert one.api().get(f"/v1/var/v{at}")["Items"] == {"n": "3"}
+            assert one.api().get(f"/v1/var/v{at}")["Items"] == {"n": "6"}
 
 
 class Writer(threading.Thread):
@@ -82,8 +77,8 @@ class Writer(threading.Thread):
                 self.failed += server is not self.restarting
 
 
-def test_a_cluster_is_upgraded_under_load(old):
-    with Cluster(old) as cluster:
+def test_a_cluster_is_upgraded_under_load():
+    with Cluster(LAST_RELEASE) as cluster:
         cluster.start_servers(3)
         cluster.start_clients(2)
         api = cluster.leader().api()

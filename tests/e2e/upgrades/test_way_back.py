@@ -1,12 +1,11 @@
 """`install` and `cluster upgrade` keep the previous program, and return to it when asked or when the new one fails."""
 import netns
 import pytest
-from harness import BINARY, Cluster, earlier_release, until
+from harness import BINARY, Cluster, until
 from installed import CRASHES, ManagedMachine, variant
 from private_network import Site, long_test
+from releases import LAST_RELEASE
 
-OLD = earlier_release("6f2c3d3")
-needs_old = pytest.mark.skipif(not OLD, reason="NL_OLD_BINARY names no older program")
 needs_namespaces = pytest.mark.skipif(bool(netns.why_not()), reason=netns.why_not() or "")
 JOB = """job "%s" {
   constraint {
@@ -75,7 +74,7 @@ def test_a_machine_that_drains_at_shutdown_is_not_drained_by_an_upgrade(also_on_
     drains = f"leave_on_terminate = true\nleave_on_interrupt = {also_on_interrupt}\nclient {{\n  drain_on_shutdown {{}}\n}}\n"
     with Site(1) as site:
         a = ManagedMachine(site, "a", f"nl{site.tag}-1", additions=drains)
-        a.run(earlier_release("16e6ff0") or variant(site.folder, b"older"), "install")
+        a.run(LAST_RELEASE or variant(site.folder, b"older"), "install")
         until("the node", a.ready_nodes)
         a.run_sleeper("web")
         task = until("the task", lambda: a.run("pgrep", "-fx", "sleep 100000", code=None))
@@ -91,39 +90,6 @@ def test_a_machine_that_drains_at_shutdown_is_not_drained_by_an_upgrade(also_on_
         systemctl.chmod(0o755)
         said = a.run(BINARY, "install", code=1)
         assert "ended meanwhile" in said and "the node was drained" in said and "kept running" not in said, said
-
-
-@needs_old
-def test_the_level_waits_for_the_command_and_the_old_program_can_return():
-    def restart(program):
-        agent.terminate()
-        agent.arguments[0] = program
-        agent.start()
-        agent.api().wait_leader()
-
-    def upgrade_status():
-        return agent.api().get("/v1/operator/upgrade")
-
-    with Cluster(OLD) as cluster:
-        agent = cluster.ready()
-        restart(BINARY)
-        agent.cli("var", "put", "written", "by=new")
-        status = until("the upgrade to be recorded", lambda: (now := upgrade_status())["FinalizeTime"] and now)
-        assert status["FeatureLevel"] == 9 < status["SupportedLevel"]
-        assert "cluster upgrade -finalize" in agent.cli("cluster", "settings", "apply", "-", check=False,
-                                                       input='notify "m" {\ntype = "heartbeat"\nurl = "http://127.0.0.1:1"\n}\n').stderr
-        assert "-finalize" in agent.cli("cluster", "settings", "set", "publish.http=:80", "publish.require_encryption=true", check=False).stderr
-        # The day counts from the upgrade, not from the last restart.
-        # The server records its new name and its time in one entry.
-        agent.arguments.append("-node=renamed")
-        restart(BINARY)
-        until("the new entry", lambda: upgrade_status()["Servers"][0]["Name"] == "renamed.global")
-        assert upgrade_status()["FinalizeTime"] == status["FinalizeTime"]
-        restart(OLD)
-        until("the variable", lambda: agent.cli("var", "get", "-item=by", "written", check=False).stdout.strip() == "new")
-        restart(BINARY)
-        agent.cli("cluster", "upgrade", "-finalize")
-        assert upgrade_status()["FeatureLevel"] == status["SupportedLevel"]
 
 
 def test_a_new_cluster_starts_at_the_highest_level():
