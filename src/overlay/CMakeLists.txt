@@ -1,1 +1,1 @@
-nl_module(overlay pure DEPS base model)
+nl_module(overlay pure DEPS base routing model)

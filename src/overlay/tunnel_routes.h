@@ -14,22 +14,23 @@ public:
     TunnelRoutes(const View& view, const std::set<Uuid>& linked);
 
     /// Sets the private address and port if the tunnel is to be used, and clears them otherwise.
-    void apply(model::ServiceRegistration& row) const;
-    /// Returns the name of the node on the private network that has this host address, or "".
-    /// Traffic to it should take the tunnel.
-    std::string node_at(const std::string& address) const;
+    /// Returns false if the instance is on the private network, but the tunnel does not reach it.
+    bool apply(model::ServiceRegistration& row) const;
+    /// Returns the name of a node on the private network, or "".
+    std::string name_of(const Uuid& node) const;
     friend bool operator==(const TunnelRoutes&, const TunnelRoutes&) = default;
 
 private:
     struct Host {
+        std::string name;
         Address address{};
-        /// The addresses whose ports can be reached through it.
-        std::set<std::string> bound;
+        std::vector<Address> host_addresses;
+        bool is_linked{};
+        bool is_firewalled{};
         friend bool operator==(const Host&, const Host&) = default;
     };
+    /// A node that has turned the network off has no record, and so is not among these.
     std::map<Uuid, Host> hosts_;
-    /// The names of nodes by host address.
-    std::map<std::string, std::string> names_;
 };
 
 }  // namespace nl::overlay

@@ -140,9 +140,8 @@ void Publisher::check_balancer() {
              "sudo ss -ltnp",
              true}
         );
-    } else if (auto problem =
-                   withheld_.empty() ? clear_text_problem() : withheld_instances_problem()) {
-        problems.push_back(std::move(*problem));
+    } else if (!withheld_.empty()) {
+        problems.push_back(withheld_instances_problem());
     }
     auto restart = balancer_.take_restart();
     {
@@ -168,50 +167,22 @@ void Publisher::report_maintenance_revision() {
     }
 }
 
-std::optional<model::NodeProblem> Publisher::clear_text_problem() const {
+model::NodeProblem Publisher::withheld_instances_problem() const {
     std::set<std::string> nodes;
-    for (const routing::Entry& entry : table_->entries()) {
-        for (const routing::Target& target : entry.targets) {
-            if (!target.is_local && !target.is_private && nodes.size() < kClearTextNodesNamedMax) {
-                if (std::string name = tunnel_routes_.node_at(target.address); !name.empty()) {
-                    nodes.insert(std::move(name));
-                }
-            }
-        }
-    }
-    if (nodes.empty()) {
-        return std::nullopt;
-    }
-    return model::NodeProblem{
-        "clear-text",
-        fmt::format(
-            "The load balancer sends requests to {} unencrypted, because the private network does "
-            "not reach the instances there. Repair the link, or let that machine's firewall accept "
-            "connections from the interface nomad-net.",
-            fmt::join(nodes, ", ")
-        ),
-        "nomad-lite network status",
-        true
-    };
-}
-
-std::optional<model::NodeProblem> Publisher::withheld_instances_problem() const {
-    std::set<std::string> nodes;
-    for (const auto& [owner, addresses] : withheld_) {
-        for (const std::string& address : addresses) {
+    for (const auto& [owner, names] : withheld_) {
+        for (const std::string& name : names) {
             if (nodes.size() < kClearTextNodesNamedMax) {
-                const std::string name = tunnel_routes_.node_at(address);
-                nodes.insert(name.empty() ? address : name);
+                nodes.insert(name);
             }
         }
     }
-    return model::NodeProblem{
+    return {
         "clear-text",
         fmt::format(
-            "The load balancer sends no requests to {}, because require_encryption is set and the "
-            "private network does not reach the instances there. Enable the private network, "
-            "repair the link, or let that "
-            "machine's firewall accept connections from the interface nomad-net.",
+            "The load balancer sends no requests to {}, because the private network does not reach "
+            "the instances there. Repair the link, or let that machine's firewall accept "
+            "connections from the interface nomad-net. To allow clear text instead, set "
+            "require_encryption = false in the publish block.",
             fmt::join(nodes, ", ")
         ),
         "nomad-lite network status",
@@ -335,22 +306,25 @@ void Publisher::set_tunnel_routes(overlay::TunnelRoutes routes) {
 void Publisher::update_service(client::ServiceCatalogue::Service service) {
     const routing::Owner owner{service.namespace_, service.name};
     withheld_.erase(owner);
-    const auto withhold = [&](const model::ServiceRegistration& row) {
+    // Applies the tunnel's routes to the row, and returns whether it may get requests.
+    const auto admit = [&](model::ServiceRegistration& row) {
+        const bool is_as_intended = tunnel_routes_.apply(row);
         const bool is_published = std::ranges::any_of(row.tags, [](const std::string& tag) {
             return tag.starts_with(routing::kRouteTag);
         });
-        if (!is_published || row.node_id == own_node_ || !row.private_address.empty()) {
-            return false;
+        if (!is_published || row.node_id == own_node_ || !row.private_address.empty() ||
+            !settings_.require_encryption.value_or(!is_as_intended)) {
+            return true;
         }
-        withheld_[owner].insert(row.address);
-        return true;
+        const std::string name = tunnel_routes_.name_of(row.node_id);
+        withheld_[owner].insert(name.empty() ? row.address : name);
+        return false;
     };
     for (auto* rows : {&service.healthy, &service.unhealthy}) {
-        for (model::ServiceRegistration& row : *rows) {
-            tunnel_routes_.apply(row);
-        }
-        if (settings_.require_encryption) {
-            std::erase_if(*rows, withhold);
+        for (model::ServiceRegistration& row : std::exchange(*rows, {})) {
+            if (admit(row)) {
+                rows->push_back(std::move(row));
+            }
         }
     }
     has_changed_ = services_.changed(service, own_node_) || has_changed_;
@@ -360,7 +334,11 @@ void Publisher::publish() {
     if (!is_complete_ || !std::exchange(has_changed_, false)) {
         return;
     }
-    auto table = routes_.update(services_.instances(), io::now());
+    std::vector<routing::Instance> instances = services_.instances();
+    for (routing::Instance& instance : instances) {
+        wanted_.drop_foreign_routes(instance);
+    }
+    auto table = routes_.update(instances, io::now());
     for (const std::string& problem : routes_.take_problems()) {
         io::log_warn("publish", "{}", problem);
     }

@@ -72,8 +72,7 @@ private:
     /// Periodically restarts a failed process, and expires old instances.
     void check_balancer();
     void report_maintenance_revision();
-    std::optional<model::NodeProblem> clear_text_problem() const;
-    std::optional<model::NodeProblem> withheld_instances_problem() const;
+    model::NodeProblem withheld_instances_problem() const;
     CertificateWatch::Uses install_certificates(const CertificateSet& set);
     void log_route_changes(const routing::Table& before, const routing::Table& after) const;
 
@@ -97,7 +96,7 @@ private:
     overlay::TunnelRoutes tunnel_routes_;
     /// The services as registered, to which new tunnel routes are applied.
     std::map<routing::Owner, client::ServiceCatalogue::ServicePtr> catalog_;
-    /// The host addresses of the instances that `require_encryption` excludes, by service.
+    /// The nodes whose instances get no requests, because those would be unencrypted, by service.
     std::map<routing::Owner, std::set<std::string>> withheld_;
     bool is_complete_{false};
     bool has_changed_{false};

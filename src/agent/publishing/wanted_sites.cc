@@ -13,6 +13,11 @@ constexpr Duration kWantedSitesWait = minutes(1);
 constexpr Duration kWantedSitesTimeout = minutes(2);
 constexpr Duration kWantedSitesRetry = seconds(5);
 
+std::string host_of_tag(const std::string& tag) {
+    const auto route = routing::read_tag(tag).value_or(std::nullopt);
+    return route ? route->host : "";
+}
+
 }  // namespace
 
 WantedSites::WantedSites(
@@ -62,11 +67,37 @@ bool WantedSites::take(const api::Response& response, Instant now) {
         index_ = header.name == "X-Nomad-Index" ? header.value : index_;
     }
     std::vector<std::string> tags;
+    routing::HostsByNamespace hosts;
     for (const auto& [ns, listed] : *body.as_map()) {
+        for (const std::string& tag : text_list_at(body, {ns})) {
+            if (const std::string host = host_of_tag(tag); !host.empty() && !tag.contains("${")) {
+                hosts[ns].insert(host);
+            }
+        }
         std::ranges::move(publishable(ns, text_list_at(body, {ns})), std::back_inserter(tags));
     }
     tags_.swap(tags);
-    return take_closed(body) || tags_ != tags;
+    hosts_.swap(hosts);
+    return take_closed(body) || tags_ != tags || hosts_ != hosts;
+}
+
+void WantedSites::drop_foreign_routes(routing::Instance& instance) {
+    const std::string& ns = instance.namespace_;
+    std::erase_if(instance.tags, [&](const std::string& tag) {
+        const std::string host = allowed_.empty() ? host_of_tag(tag) : "";
+        const bool is_foreign = !host.empty() && routing::is_foreign_host(hosts_, ns, host);
+        if (is_foreign && reported_.insert(ns).second) {
+            io::log_warn(
+                "publish",
+                "cannot publish service \"{}\" in namespace \"{}\" as {}: the name belongs to "
+                "another namespace; share it with client.publish.allow",
+                instance.service,
+                ns,
+                host
+            );
+        }
+        return is_foreign;
+    });
 }
 
 std::vector<std::string> WantedSites::publishable(

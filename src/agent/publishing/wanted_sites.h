@@ -4,6 +4,7 @@
 
 #include "agent/publishing/certificate_watch.h"
 #include "api/cluster/wanted_sites.h"
+#include "routing/host_owners.h"
 
 #include <future>
 
@@ -29,6 +30,9 @@ public:
     /// Returns the routes that this node may publish, as service tags.
     const std::vector<std::string>& tags() const { return tags_; }
     const ClosedSites& closed() const { return closed_; }
+    /// Removes the routes for host names of other namespaces. The servers have checked the names in
+    /// the jobs, but not those that a node has interpolated.
+    void drop_foreign_routes(routing::Instance& instance);
 
 private:
     void request_sites(const Uuid& node, const Uuid& secret, Instant now);
@@ -46,6 +50,9 @@ private:
     std::string index_{"0"};
     bool has_response_{false};
     std::vector<std::string> tags_;
+    routing::HostsByNamespace hosts_;
+    /// The namespaces whose dropped routes have been logged.
+    std::set<std::string> reported_;
     std::string file_;
     ClosedSites closed_;
 };

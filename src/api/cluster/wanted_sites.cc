@@ -2,6 +2,7 @@
 
 #include "api/cluster/internal_record.h"
 #include "api/status.h"
+#include "base/strings.h"
 #include "base/value_access.h"
 #include "model/runs/steps.h"
 #include "state/queries/job_switches.h"
@@ -31,6 +32,24 @@ void add_site_tags(const std::vector<model::Service>& services, std::set<std::st
             }
         }
     }
+}
+
+std::vector<routing::Route> routes_with(const model::Job& job, std::set<std::string> tags) {
+    for (const model::TaskGroup& group : job.task_groups) {
+        add_site_tags(group.services, tags);
+        for (const model::Task& task : group.tasks) {
+            add_site_tags(task.services, tags);
+        }
+    }
+    std::set<routing::Route> routes;
+    for (const std::string& tag : tags) {
+        if (auto route = routing::read_tag(tag).value_or(std::nullopt);
+            route && route->protocol == routing::Protocol::Http && !tag.contains("${")) {
+            route->options = 0;
+            routes.insert(std::move(*route));
+        }
+    }
+    return {routes.begin(), routes.end()};
 }
 
 constexpr const char* kDefaultMaintenancePage = R"(<!DOCTYPE html>
@@ -75,28 +94,18 @@ std::string maintenance_revision(const state::Snapshot& state) {
     return count == 0 ? kNoMaintenance : fmt::format("{}-{}", latest, count);
 }
 
+std::vector<routing::Route> written_site_routes(const model::Job& job) {
+    return routes_with(job, {});
+}
+
 std::vector<routing::Route> site_routes(const state::Snapshot& state, const model::Job& job) {
-    std::set<std::string> tags;
-    for (const model::TaskGroup& group : job.task_groups) {
-        add_site_tags(group.services, tags);
-        for (const model::Task& task : group.tasks) {
-            add_site_tags(task.services, tags);
-        }
-    }
     // These have their variables expanded, and may be of an earlier version.
+    std::set<std::string> tags;
     for (const model::ServiceRegistration& service :
          state.services_of_job(job.namespace_, job.id)) {
         tags.insert(service.tags.begin(), service.tags.end());
     }
-    std::set<routing::Route> routes;
-    for (const std::string& tag : tags) {
-        if (auto route = routing::read_tag(tag).value_or(std::nullopt);
-            route && route->protocol == routing::Protocol::Http && !tag.contains("${")) {
-            route->options = 0;
-            routes.insert(std::move(*route));
-        }
-    }
-    return {routes.begin(), routes.end()};
+    return routes_with(job, std::move(tags));
 }
 
 Result<Look> list_wanted_sites(const Context& context, const Query&) {
@@ -137,6 +146,31 @@ Result<Look> list_wanted_sites(const Context& context, const Query&) {
         look.index = std::max(look.index, waitable_index(context, table));
         look.keys.push_back(state::watch_table(table));
     }
+    return look;
+}
+
+Result<Look> list_balancer_addresses(const Context& context, const Query&) {
+    std::set<std::string> addresses;
+    for (const model::Node& node : context.state.nodes()) {
+        const auto attribute = node.attributes.lower_bound("nomad.publish.");
+        if (attribute == node.attributes.end() || !attribute->first.starts_with("nomad.publish.") ||
+            !node.node_resources) {
+            continue;
+        }
+        for (const model::NodeNetworkResource& network : node.node_resources->node_networks) {
+            for (const model::NodeNetworkAddress& one : network.addresses) {
+                addresses.insert(one.address);
+            }
+        }
+        const std::string_view advertised = node.http_addr;
+        addresses.emplace(strings::trim(advertised.substr(0, advertised.rfind(':')), "[]"));
+    }
+    Look look;
+    look.response = json_response(
+        wire::write_json(ValueMap{{"Addresses", Value::List(addresses.begin(), addresses.end())}})
+    );
+    look.index = waitable_index(context, state::TableId::Nodes);
+    look.keys = {state::watch_table(state::TableId::Nodes)};
     return look;
 }
 

@@ -6,6 +6,7 @@ import time
 from pathlib import Path
 
 import netns
+import pytest
 from harness import BINARY, DEADLINE, ROOT, earlier_release, stop_leftovers, until
 from private_network import CHECK, Site, long_test, say, within
 
@@ -115,30 +116,18 @@ def test_nodes_behind_nat_use_the_relay():
         until("the published service", lambda: one.id in a.sh("curl -s --noproxy '*' http://10.9.0.1/"))
 
 
-@long_test
-def test_clear_text_from_the_load_balancer_is_a_condition():
-    def causes():
-        return [one["Verdict"]["Cause"] for one in a.api("/v1/overview")["Problems"] or []]
-
-    def is_in_clear_text():
-        with a.capture() as packets:
-            until("the published service", lambda: web.id in a.sh("curl -s --noproxy '*' http://10.9.0.1/confidential"))
-        return b"confidential" in packets
-
+@pytest.mark.parametrize("balancer, node", [("require_encryption = false", ""), ("", "client {\nprivate_network {\nenabled = false\n}\n}\n")],
+                         ids=["allowed", "opted-out"])
+def test_the_load_balancer_uses_clear_text_where_the_configuration_says_so(balancer, node):
     with Site(2) as site:
-        a, b = site.machine("a", 'client {\npublish {\nhttp = "0.0.0.0:80"\n}\n}\n'), site.machine("b")
+        a, b = site.machine("a", f'client {{\npublish {{\nhttp = "0.0.0.0:80"\n{balancer}\n}}\n}}\n'), site.machine("b", node)
         b.sh("iptables -A INPUT -i eth0 -p udp -j DROP; iptables -A OUTPUT -o eth0 -p udp -j DROP")
         site.install()
-        web = site.run("web", "b", "publish {}")
-        assert is_in_clear_text()
-        with within(10):
-            until("the condition", lambda: "clear-text" in causes())
-        b.sh("iptables -F INPUT; iptables -F OUTPUT")
-        until("its end", lambda: "clear-text" not in causes())
-        assert not is_in_clear_text()
+        web = site.run("web", "b", 'publish {\nallow_ips = ["10.9.0.0/24"]\n}')
+        until("the published service", lambda: web.id in a.sh("curl -s --noproxy '*' http://10.9.0.1/"))
 
 
-def test_a_load_balancer_that_requires_encryption_waits_for_the_link():
+def test_the_load_balancer_waits_for_the_link():
     def problems():
         return " ".join(one["Verdict"]["Reason"] for one in a.api("/v1/overview")["Problems"] or [])
 
@@ -146,7 +135,7 @@ def test_a_load_balancer_that_requires_encryption_waits_for_the_link():
         return a.sh("curl -s --noproxy '*' http://10.9.0.1/confidential")
 
     with Site(2) as site:
-        a, b = site.machine("a", 'client {\npublish {\nhttp = "0.0.0.0:80"\nrequire_encryption = true\ninstance_wait = "0s"\n}\n}\n'), site.machine("b")
+        a, b = site.machine("a", 'client {\npublish {\nhttp = "0.0.0.0:80"\ninstance_wait = "0s"\n}\n}\n'), site.machine("b")
         b.sh("iptables -A INPUT -i eth0 -p udp -j DROP; iptables -A OUTPUT -o eth0 -p udp -j DROP")
         site.install()
         web = site.run("web", "b", "publish {}")

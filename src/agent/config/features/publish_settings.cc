@@ -113,7 +113,9 @@ PublishSettings read_publish(BlockReader& in) {
     out.proxy.https = listen_addresses(in, "https");
     out.proxy.tcp = listen_addresses(in, "tcp");
     out.proxy.redirect = in.flag("redirect", true);
-    out.require_encryption = in.flag("require_encryption", false);
+    if (in.has("require_encryption")) {
+        out.require_encryption = in.flag("require_encryption", false);
+    }
     auto threads = static_cast<std::size_t>(out.proxy.threads);
     read_count(in, "threads", kThreadsMax, threads);
     out.proxy.threads = static_cast<int>(threads);

@@ -6,6 +6,7 @@
 #include "base/value.h"
 #include "routing/table.h"
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,8 +31,9 @@ struct PublishSettings {
     /// The file with the ACL token for reading the certificate variables, or "" if ACLs are not
     /// used.
     std::string token_file;
-    /// If set, instances on other nodes get requests only through the private network.
-    bool require_encryption{};
+    /// Whether instances on other nodes get requests only through the private network. If unset,
+    /// that holds for the instances that are on that network.
+    std::optional<bool> require_encryption;
 
     /// Whether anything is published at all.
     bool is_on() const { return !proxy.http.empty() || !proxy.https.empty() || !proxy.tcp.empty(); }
