@@ -389,6 +389,7 @@ TEST(Compose, EveryWordIsInTheJobOrInANote) {
     // External values produce a note, and optional ones may be missing.
     const std::set<std::string> without{
         "version",
+        "networks.inner.internal",
         "secrets.from-swarm.external",
         "configs.from-swarm.external",
         "services.simple.env_file.path",

@@ -26,6 +26,8 @@ struct PublishedPort {
     /// True if the port is bound only to the node's 127.0.0.1.
     bool loopback{};
     std::string service{};
+    /// The one address of the node that the port is bound to, other than loopback; or empty.
+    std::string address{};
 };
 
 /// Features that the nodes' docker plugin configuration must allow.
@@ -66,6 +68,8 @@ struct Draft {
     std::map<std::string, ServiceSettings> settings{};
     /// As Project::derivations, for the services' env files.
     Derivations derivations{};
+    /// The addresses of all ports, as in PublishedPort.
+    std::set<std::string> port_addresses{};
 
     template <class... Args>
     void note(const Node& node, fmt::format_string<Args...> format, Args&&... args) {

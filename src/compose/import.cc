@@ -58,6 +58,8 @@ void add_ports(const Draft& draft, const std::string& hostname, HclBody& group) 
         }
         if (port.loopback) {
             block.set_text("host_network", "loopback");
+        } else if (!port.address.empty()) {
+            block.set_text("host_network", port.address);
         }
     }
 }
@@ -424,6 +426,7 @@ Result<Import> import_project(const Request& request, const World& world) {
         if (step.ends) {
             draft.finite_services.insert(step.service);
         }
+        NL_TRY_VOID(check_external_access(draft, *step.service));
     }
     HclBody file;
     file.comment(fmt::format("Generated from {}.", project.sources.front().name));
@@ -441,6 +444,7 @@ Result<Import> import_project(const Request& request, const World& world) {
     out.node_paths = draft.node_paths;
     out.missing_paths = draft.missing_paths;
     out.valueless_variables = project.valueless_variables;
+    out.port_addresses = draft.port_addresses;
     out.settings = draft.settings;
     out.has_separate_groups = draft.spread;
     describe_dependencies(steps, out);

@@ -89,6 +89,8 @@ struct Import {
     std::map<std::string, ServiceSettings> settings{};
     /// The variables that the Compose files use, and that are unset or empty.
     std::set<std::string> valueless_variables{};
+    /// The addresses to which ports are bound, which a node must have.
+    std::set<std::string> port_addresses{};
 };
 
 /// Converts a compose project to a job. Errors: NotFound, or InvalidArgument (`file:line: ...`) for

@@ -313,8 +313,7 @@ constexpr std::array kTopKeys{
     Key{"networks.*.enable_ipv6", kOneNetwork},
     Key{"networks.*.external"},
     Key{"networks.*.external.name"},
-    Key{"networks.*.internal",
-        "is ignored: a job's containers share one network, which has external access"},
+    Key{"networks.*.internal"},
     Key{"networks.*.ipam", kOneNetwork},
     Key{"networks.*.labels", kOneNetwork},
     Key{"networks.*.name", kNeedless},
@@ -442,6 +441,35 @@ void note_external_networks(Draft& draft, const Node& service) {
 }
 
 }  // namespace
+
+Result<void> check_external_access(const Draft& draft, const Node& service) {
+    const Node* all = draft.project.root.find("networks");
+    if (all == nullptr || service.find("network_mode") != nullptr) {
+        return {};
+    }
+    const auto internal_key = [&](std::string_view name) -> const Node* {
+        const Node* network = all->find(name);
+        const Node* key = network != nullptr ? network->find("internal") : nullptr;
+        return is_true(key) ? key : nullptr;
+    };
+    const Node* networks = service.find("networks");
+    const Node* key = internal_key("default");
+    for (const Node& one : networks == nullptr ? std::vector<Node>{} : networks->items) {
+        key = internal_key(one.name);
+        if (key == nullptr) {
+            break;
+        }
+    }
+    if (key == nullptr) {
+        return {};
+    }
+    return draft.input_error(
+        *key,
+        "{} is only on internal networks, but a job cannot keep its containers from calling other "
+        "machines; to allow those calls, remove `internal`",
+        service.name
+    );
+}
 
 void note_ignored_keys(Draft& draft, const std::vector<Step>& steps) {
     KeyChecker top(draft, kTopKeys, "");

@@ -8,6 +8,9 @@
 
 namespace nl::compose {
 
+/// Rejects a service that Compose would cut off from other machines. Errors: InvalidArgument.
+Result<void> check_external_access(const Draft& draft, const Node& service);
+
 /// Adds notes for the unsupported and unknown keys at the top level and in the services that run.
 void note_ignored_keys(Draft& draft, const std::vector<Step>& steps);
 

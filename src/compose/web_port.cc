@@ -63,7 +63,9 @@ std::unexpected<Error> port_choice_needed(
         names.push_back(fmt::format(
             "{} ({}{}{})",
             port->service,
-            port->loopback ? "127.0.0.1:" : "",
+            port->loopback          ? "127.0.0.1:"
+            : port->address.empty() ? ""
+                                    : port->address + ":",
             port->host > 0 ? fmt::format("{}:", port->host) : "",
             port->inside
         ));
@@ -77,6 +79,11 @@ std::unexpected<Error> port_choice_needed(
         fmt::join(names, ", "),
         advice
     );
+}
+
+/// Only -port makes such a port public.
+bool is_restricted(const PublishedPort& port) {
+    return port.loopback || !port.address.empty();
 }
 
 constexpr std::string_view kAddPortsAdvice =
@@ -121,7 +128,7 @@ Result<PublishedPort*> choose_web_port(Draft& draft, const Deployment& wanted) {
         return port_choice_needed(draft, all, kAddPortsAdvice);
     }
     PortChoices open = all;
-    std::erase_if(open, [](const PublishedPort* port) { return port->loopback; });
+    std::erase_if(open, [](const PublishedPort* port) { return is_restricted(*port); });
     if (open.size() == all.size() && have_one_target(all)) {
         return all.front();
     }
@@ -131,7 +138,7 @@ Result<PublishedPort*> choose_web_port(Draft& draft, const Deployment& wanted) {
         (likelihood(*best.front()) >= kConclusiveWeight ||
          std::ranges::all_of(all, [&](const PublishedPort* port) {
              return port->service == best.front()->service ||
-                    (port->loopback && likelihood(*port) == 0);
+                    (is_restricted(*port) && likelihood(*port) == 0);
          }))) {
         return best.front();
     }

@@ -356,7 +356,7 @@ services:
     networks:
       back:
         aliases: [cache]
-networks: { front: , back: { internal: true } }
+networks: { front: , back: }
 volumes:
   nextcloud:
 """}, "PORT", "nextcloud:28\n  mariadb:10.6\n  redis:7-alpine\n"),

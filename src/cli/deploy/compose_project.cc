@@ -21,6 +21,7 @@
 #include "model/anonymous_volumes.h"
 #include "release/generated_files.h"
 #include "release/job_outline.h"
+#include "routing/network.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -311,6 +312,35 @@ Result<void> check_embedded_files_exist(const std::string& earlier, const Compos
     return {};
 }
 
+/// The scheduler would not place the job either, but only after it has become the current version.
+Result<void> check_port_addresses(Api& api, std::set<std::string> missing) {
+    if (missing.empty()) {
+        return {};
+    }
+    NL_TRY(const Value nodes, api.find_if_allowed({"nodes"}, {{"resources", "true"}}));
+    for (const Doc node : Doc(nodes).list()) {
+        for (const Doc network : node["NodeResources"]["NodeNetworks"].list()) {
+            for (const Doc one : network["Addresses"].list()) {
+                const auto known = routing::parse_ip(one["Address"].text());
+                std::erase_if(missing, [&](const std::string& address) {
+                    return known && known == routing::parse_ip(address);
+                });
+            }
+        }
+    }
+    if (nodes.is_null() || missing.empty()) {
+        return {};
+    }
+    return failure(
+        "a port is bound to {0}, which no node offers: correct the address, or add `client {{ "
+        "host_network \"private\" {{ cidr = \"{0}/{1}\" }} }}` to the configuration of the node "
+        "that "
+        "has it, and restart its agent",
+        *missing.begin(),
+        missing.begin()->contains(':') ? 128 : 32
+    );
+}
+
 void record_conversion(
     const std::string& directory, const ComposeProject& project, detect::DeployOptions& options
 ) {
@@ -449,6 +479,9 @@ Result<void> convert_compose_project(
     }
     NL_TRY_VOID(converted);
     NL_TRY_VOID(check_embedded_files_exist(earlier, project));
+    if (!context.on("output")) {
+        NL_TRY_VOID(check_port_addresses(api, project.result.port_addresses));
+    }
     if (!options.environment.empty() && project.used.files.empty() &&
         io::exists(directory + "/.env")) {
         project.result.notes.push_back(fmt::format(

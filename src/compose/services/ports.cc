@@ -57,7 +57,7 @@ bool is_any(std::string_view address) {
 
 /// Returns a port label, which may contain only letters, digits, "-" and "_".
 std::string label_of(std::string text) {
-    std::ranges::replace(text, '.', '-');
+    std::ranges::replace_if(text, [](char c) { return c == '.' || c == ':'; }, '-');
     return text;
 }
 
@@ -77,6 +77,9 @@ public:
         std::vector<std::string> labels;
         for (PublishedPort& port : own_) {
             labels.push_back(port.label);
+            if (!port.address.empty()) {
+                draft_.port_addresses.insert(port.address);
+            }
             draft_.ports.push_back(std::move(port));
         }
         return labels;
@@ -92,16 +95,8 @@ private:
             draft_.note(node, "{}: ignoring an invalid port mapping", service_.name);
             return;
         }
-        if (!is_any(written.address) && !is_loopback(written.address)) {
-            draft_.note(
-                node,
-                "{}: the port binds to the node's main address instead of {}; to change that, set "
-                "the port's host_network to a name from the node's client {{ host_network }} "
-                "blocks",
-                service_.name,
-                written.address
-            );
-        }
+        const std::string address =
+            is_any(written.address) || is_loopback(written.address) ? "" : written.address;
         if (host->count() > kPortRangeMax) {
             draft_.note(
                 node,
@@ -156,11 +151,13 @@ private:
                 .host = chosen ? 0 : host->first + i,
                 .inside = inside->first + i,
                 .loopback = is_closed || is_loopback(written.address),
-                .service = service_.name
+                .service = service_.name,
+                .address = address
             };
             // One mapping forwards both TCP and UDP, so duplicates are merged.
             const bool known = std::ranges::any_of(own_, [&](const PublishedPort& other) {
-                return other.host == port.host && other.inside == port.inside;
+                return other.host == port.host && other.inside == port.inside &&
+                       other.address == port.address;
             });
             if (!known) {
                 own_.push_back(port);
@@ -178,6 +175,9 @@ private:
             }
             if (same > 1) {
                 port.label += fmt::format("-{}", port.host);
+            }
+            if (same > 1 && !port.address.empty()) {
+                port.label += "-" + label_of(port.address);
             }
         }
     }

@@ -262,7 +262,7 @@ ip: ignored; the scheduler sets it
     }
 static = any free one: a fixed port number on the node
 to = the same: the destination port inside the container or bridge network
-host_network = the node's default: a `host_network` of the node's configuration, or `loopback`
+host_network = the node's default: a `host_network` of the node's configuration, `loopback`, or one of their addresses
 ignore_collision: lets several allocations use this static port, for programs that can share it
 ! A docker task gets the port only if `ports` in its `config` names it, or if it uses the short form `image`.
 

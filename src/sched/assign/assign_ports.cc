@@ -1,5 +1,6 @@
 // Assigns an allocation's ports on one node: group ports, on any address of their host network, and
 // the ports of task-level networks.
+#include "routing/network.h"
 #include "sched/assign/assign.h"
 #include "sched/assign/ports.h"
 #include "sched/feasible/operators.h"
@@ -47,6 +48,11 @@ std::string collision(const model::Port& port) {
     return fmt::format("reserved port collision {}={}", port.label, port.value);
 }
 
+bool is_same_address(std::string_view one, std::string_view other) {
+    const auto address = routing::parse_ip(other);
+    return address && address == routing::parse_ip(one);
+}
+
 constexpr const char* kNoDynamicPort = "dynamic port selection failed";
 
 }  // namespace
@@ -60,7 +66,7 @@ std::expected<const NodeUse::Address*, std::string> NodeUse::place_port(
     std::string why =
         fmt::format("no addresses available for {} network", network.value_or(wanted));
     for (const Address& a : addresses_) {
-        if (a.network != network) {
+        if (a.network != network && !is_same_address(a.ip, wanted)) {
             continue;
         }
         if (fixed) {

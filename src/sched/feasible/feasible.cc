@@ -8,6 +8,7 @@
 #include "model/runs/submitter.h"
 #include "overlay/callers.h"
 #include "overlay/jobs.h"
+#include "routing/network.h"
 #include "sched/assign/devices.h"
 #include "sched/feasible/candidates.h"
 #include "sched/feasible/docker_volume_nodes.h"
@@ -273,7 +274,7 @@ const std::string* Feasibility::check_class(const model::Node& node) {
             for (const model::Port& port : *ports) {
                 // One that may differ within a class is looked for when ports are given.
                 if (port.host_network.empty() || port.host_network == "default" ||
-                    is_unique_target(port.host_network)) {
+                    is_unique_target(port.host_network) || routing::parse_ip(port.host_network)) {
                     continue;
                 }
                 std::string scratch;

@@ -67,6 +67,12 @@ def test_another_project_keeps_its_job_and_host_names(agent, tmp_path):
     assert "deployed from another project" in deploy(agent, shop, code=1).stderr
 
 
+def test_a_port_for_an_address_that_no_node_has_is_refused(agent, tmp_path):
+    app = write(tmp_path / "vpn", {"compose.yaml": 'services:\n  db:\n    image: db:1\n    ports: ["10.8.0.1:5432:5432"]\n'})
+    assert 'cidr = "10.8.0.1/32"' in deploy(agent, app, code=1).stderr
+    assert os.listdir(app) == ["compose.yaml"] and not agent.api().get("/v1/jobs?prefix=vpn")
+
+
 def test_local_secrets_and_unfetched_files_are_not_uploaded(agent, tmp_path):
     git(write(tmp_path, {".gitignore": "\ufeff*.sqlite3\r\n*.json\r\n.env*\r\n"}), "init", "-q")
     key = '{"type": "service_account", "private_key": "-----BEGIN PRIVATE KEY-----"}'
