@@ -251,8 +251,10 @@ bool Acl::allows_variable(
     if (management_) {
         return true;
     }
-    // These variables hold the CA's key and the recovery key, which grant full control.
-    if (path.starts_with("nomad/private/") || model::is_member_namespace(ns)) {
+    // These variables hold the CA's key and the recovery key, which grant full control, and the
+    // keys and records of the backups.
+    if (path.starts_with("nomad/private/") || path.starts_with("nomad/backup") ||
+        path == "nomad/store" || model::is_member_namespace(ns)) {
         return false;
     }
     const std::string name = variable_name(ns, path);

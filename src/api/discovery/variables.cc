@@ -469,6 +469,10 @@ Outcome put_variable(const Request& request, const PathValues& path, const Conte
     return propose_write(std::move(write), context);
 }
 
+bool holds_backup_keys(std::string_view path) {
+    return path == "nomad/backup-key" || path == "nomad/store" || path == "nomad/private/backup";
+}
+
 Outcome remove_variable(const Request& request, const PathValues& path, const Context& context) {
     const auto cas = cas_param(request);
     if (!cas) {
@@ -481,6 +485,17 @@ Outcome remove_variable(const Request& request, const PathValues& path, const Co
     command.variable.meta.path = path[0];
     if (command.variable.meta.namespace_ == kAllNamespaces) {
         return rpc_refusal("can not target wildcard (\"*\")namespace");
+    }
+    if (command.variable.meta.namespace_ == "default" && holds_backup_keys(path[0]) &&
+        request.param("force") != "true") {
+        return coded_response(
+            400,
+            fmt::format(
+                "the backups cannot be read without the variable \"{0}\"; if it is damaged, delete "
+                "it with `nomad-lite operator api -X DELETE '/v1/var/{0}?force=true'`",
+                path[0]
+            )
+        );
     }
     auto refused = refusing(command.variable.meta.namespace_, path[0], false);
     return propose(
@@ -510,7 +525,7 @@ constexpr Route kVariablesRoutes[] = {
      "Write a variable, or manage its lock.",
      put_variable,
      {.timer = "variables.apply", .index_when_denied = true}},
-    {{kDelete, "/v1/var/{path*}", Where::Leader, "var:destroy", "cas"},
+    {{kDelete, "/v1/var/{path*}", Where::Leader, "var:destroy", "cas force"},
      "Delete a variable.",
      remove_variable,
      {.index_when_denied = true}},

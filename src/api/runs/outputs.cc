@@ -6,6 +6,7 @@
 #include "api/handling/json_text.h"
 #include "api/handling/params.h"
 #include "api/handling/writing.h"
+#include "api/jobs/ownership.h"
 #include "api/routes.h"
 #include "api/runs/output_locations.h"
 #include "api/runs/output_store.h"
@@ -445,6 +446,9 @@ Outcome put_store(const Request& request, const PathValues&, const Context& cont
         return write_store(std::move(saved), store_test_json(test), c);
     };
     if (wanted.kind == "volume" && wanted.volume != current.volume) {
+        if (!bool_member(body, "Force")) {
+            NL_TRY_VOID(check_new_store(wanted.volume, context));
+        }
         return save(context, test_directory(wanted.volume, context));
     }
     return test_bucket(wanted, true, context, save);
