@@ -24,6 +24,8 @@ struct GcOptions {
     Duration acl_token_threshold = hours(1);
     /// Ids in one command.
     std::size_t max_per_command{4096};
+    /// A lost node's certificate still admits it, so it stays listed until an operator removes it.
+    bool keeps_nodes{false};
 };
 
 class Gc {

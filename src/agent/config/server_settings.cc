@@ -50,6 +50,7 @@ server::LeaderOptions leader_options(const Config& config) {
     take(s.eval_gc_threshold, out.gc.eval_threshold);
     take(s.batch_eval_gc_threshold, out.gc.batch_eval_threshold);
     take(s.node_gc_threshold, out.gc.node_threshold);
+    out.gc.keeps_nodes = config.managed_tls && !s.node_gc_threshold;
     take(s.deployment_gc_threshold, out.gc.deployment_threshold);
     take(s.acl_token_gc_threshold, out.gc.acl_token_threshold);
     take(s.job_gc_interval, out.gc.interval);

@@ -257,6 +257,52 @@ Result<int> cancel_removal(Context& context, Api& api) {
     return 0;
 }
 
+/// Returns the administrator tokens that a server of this name got when it joined.
+Result<std::vector<std::string>> tokens_of_server(Api& api, const std::string& name) {
+    NL_TRY(const Value tokens, api.find_if_allowed({"acl", "tokens"}));
+    NL_TRY(const Value own, api.find_if_allowed({"acl", "token", "self"}));
+    std::vector<std::string> out;
+    for (const Doc token : Doc(tokens).list()) {
+        if (token["Name"].text() == "Administrator of " + name &&
+            token["AccessorID"].text() != Doc(own)["AccessorID"].text()) {
+            out.push_back(token["AccessorID"].text());
+        }
+    }
+    return out;
+}
+
+/// A purged node is known only by its ID, and a lost server without a node only by its token.
+Result<int> remove_unlisted(Context& context, Api& api, const Error& not_found) {
+    const std::string typed = context.argument(0);
+    const bool is_id = Uuid::parse(typed).has_value();
+    NL_TRY_OR(const auto tokens, tokens_of_server(api, typed), "Nothing was removed");
+    if (!is_id && tokens.empty()) {
+        return failure_of(
+            not_found,
+            "Nothing was removed. To lock out a machine that is not listed, pass its node's "
+            "complete ID, or run `nomad-lite cluster rotate-ca`"
+        );
+    }
+    const std::string question =
+        fmt::format("\"{}\" is not listed. Permanently lock it out of the cluster?", typed);
+    if (!context.on("yes") && context.declined(question, "Nothing was removed")) {
+        return 1;
+    }
+    if (is_id) {
+        NL_TRY_VOID(api.put({"cluster", "revoke"}, {}, Value::Map{{"ID", typed}}));
+        context.line("Removed the node {}, which cannot rejoin", typed);
+        return 0;
+    }
+    // The token goes last, so that an interrupted command can be repeated.
+    NL_TRY_VOID_OR(api.put({"cluster", "ca", "rotate"}), "Error rotating the CA");
+    for (const std::string& accessor : tokens) {
+        NL_TRY_VOID(api.remove({"acl", "token", accessor}));
+    }
+    context.line("Deleted its administrator token, and started a CA rotation to lock it out");
+    NL_TRY(const bool is_complete, follow_ca_rotation(context, api, false));
+    return is_complete ? 0 : 1;
+}
+
 Result<int> run_node_remove(Context& context, Api& api) {
     const bool moves = !context.text("move-to").empty();
     const bool restores = !context.text("restore-to").empty();
@@ -280,12 +326,11 @@ Result<int> run_node_remove(Context& context, Api& api) {
     if (follows_removal(context, earlier)) {
         return follow_removal(context, api, earlier);
     }
-    if (!earlier.is_null()) {
-        const auto machine = find_machine(context, api);
-        if (!machine && machine.error().code == ErrorCode::NotFound) {
-            // It has ended since the command was interrupted.
-            return follow_removal(context, api, earlier);
-        }
+    if (const auto machine = find_machine(context, api);
+        !machine && machine.error().code == ErrorCode::NotFound) {
+        // An earlier removal may have ended since the command was interrupted.
+        return earlier.is_null() ? remove_unlisted(context, api, machine.error())
+                                 : follow_removal(context, api, earlier);
     }
     NL_TRY_OR(const Value::Map body, removal_request(context, api), "Nothing was removed");
     NL_TRY_OR(const Value plan, plan_removal(context, api, body), "Nothing was removed");

@@ -50,9 +50,9 @@ def rows_of(server, name):
     return Path(volume(server, name)["HostPath"], "rows")
 
 
-def three_servers(cluster):
+def three_servers(cluster, names=("a", "b")):
     first = Machine(cluster, "first", fixed_ports()).install("install", "-no-node")
-    others = [Machine(cluster, name, fixed_ports()).install(*first.invite("-server"), "-no-node") for name in "ab"]
+    others = [Machine(cluster, name, fixed_ports()).install(*first.invite("-server"), "-no-node") for name in names]
     until("three voters", lambda: len(voters(first)) == 3)
     return first, *others
 
@@ -84,6 +84,37 @@ def test_a_removed_node_and_a_copy_stop_and_keep_their_data():
         assert rows.read_text() == "kept" and os.listdir(node.files.parent / "alloc")
         assert node.terminate() == 0
         node.cli("uninstall", "-purge", "-yes")
+
+
+def test_a_lost_node_stays_listed_and_a_purged_one_can_be_removed():
+    with Cluster() as cluster:
+        server = Machine(cluster, "server", fixed_ports()).install("install", "-no-node")
+        nodes = [Machine(cluster, name).install(*server.invite()) for name in ("lost", "purged")]
+        until("the nodes", lambda: server.ready_nodes() == ["lost", "purged"])
+        purged = node_id(server, "purged")
+        for node in nodes:
+            node.kill()
+        until("the nodes to be down", lambda: [one["Status"] for one in server.get("/v1/nodes")] == ["down", "down"])
+        server.cli("system", "gc")
+        server.cli("node", "remove", "-yes", "lost")
+        put(server, f"/v1/node/{purged}/purge", {})
+        assert "complete ID" in server.refused("node", "remove", "-yes", "purged")
+        server.cli("node", "remove", "-yes", purged)
+        for node in nodes:
+            node.start()
+        until("the nodes to stop", lambda: all(STOPPED in node.log() for node in nodes))
+        assert server.get("/v1/nodes") == []
+
+
+def test_a_server_that_is_not_listed_is_locked_out():
+    with Cluster() as cluster:
+        first, _, lost = three_servers(cluster, ("a", "lost"))
+        lost.kill()
+        first.cli("operator", "raft", "remove-peer", "-peer-id", (lost.files.parent / "server/id").read_text().strip())
+        until("its removal from the list", lambda: "lost.global" not in first.cli("server", "members").stdout)
+        assert "trusts only the new CA" in first.cli("node", "remove", "-yes", "lost").stdout
+        assert "403" in first.refused("server", "members", NOMAD_TOKEN=next(lost.files.glob("*token")).read_text().strip())
+        until("its CA to be dropped", lambda: (lost.files / "ca.pem").read_text() not in (first.files / "ca.pem").read_text())
 
 
 def test_doctor_says_why_the_servers_refuse_a_node():
