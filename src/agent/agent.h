@@ -38,6 +38,8 @@ public:
     struct Options {
         /// Complete: files, flags and -dev laid over each other, checked.
         Config config;
+        /// The files and directories that it was read from.
+        std::vector<std::string> config_paths;
         bool dev{false};
         std::shared_ptr<const AgentMode> mode{standard_agent_mode()};
         std::optional<io::TlsOptions> rpc_tls;

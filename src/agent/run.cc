@@ -365,6 +365,7 @@ int run_agent(const AgentArgs& args) {
     leave_out_unfit_node(config);
 
     Agent::Options options;
+    options.config_paths = args.config_paths;
     options.dev = args.dev;
     options.rpc_tls = *tls;
     options.http_tls = http_tls(config);

@@ -36,9 +36,13 @@ struct RunnerSettings {
     /// Users that tasks may not have, with the drivers this holds for.
     std::vector<std::string> denied_users{"root", "Administrator"};
     std::vector<std::string> user_checked_drivers{"exec", "qemu", "java"};
-    /// The agent's own environment without what its owner keeps from tasks. Drivers without images
-    /// put it under the task's; jobs may refer to it.
+    /// The agent's variables that jobs may refer to: those for raw_exec, and those for the other
+    /// drivers without images.
     StringMap host_env{};
+    StringMap shared_env{};
+    const StringMap* host_env_of(std::string_view driver) const {
+        return has_images(driver) ? nullptr : driver == "raw_exec" ? &host_env : &shared_env;
+    }
     /// For tasks with a schedule; without a source only UTC is known.
     std::shared_ptr<const expr::ZoneSource> zones{};
     /// The node's own zone; "" is UTC.

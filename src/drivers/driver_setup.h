@@ -31,7 +31,11 @@ struct RegistryOptions {
     /// The client's `chroot_env` block. If empty, the default set is used.
     StringMap chroot_env;
     std::string parent_cgroup{kDefaultCgroupParent};
+    /// The agent's environment, and the part of it that isolated tasks inherit.
     StringMap host_env;
+    StringMap shared_env{};
+    /// The agent's configuration files and directories, which isolated tasks do not see.
+    std::vector<std::string> config_paths{};
     double core_mhz{1000};
     /// Endpoints ("address:port") that jobs must never reach, namely the agent's API.
     std::vector<std::string> egress_deny_ports;

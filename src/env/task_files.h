@@ -24,6 +24,11 @@ struct MakeAllocDir {
     Uuid alloc;
     /// Only the agent's user can enter it, and it has nothing but logs.
     bool is_private{};
+    /// The users of tasks that open the directory by its path on the node. No other account can
+    /// enter it.
+    std::vector<std::string> users{};
+    /// Those of them whose secrets/ is a link into the node's memory.
+    std::vector<std::string> secrets_users{};
 };
 /// What MakeAllocDir answers if alloc/data did not exist. Otherwise its answer is empty.
 inline constexpr std::string_view kMadeAllocData = "data";

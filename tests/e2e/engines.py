@@ -10,7 +10,7 @@ import tarfile
 import tempfile
 
 from driver_support import kill_process
-from harness import ROOT, until
+from harness import DEADLINE, ROOT, until
 
 IMAGE = "nomad-lite-test/busybox:1"
 # An engine in the machine's own network namespace must leave its bridges and its firewall alone.
@@ -110,6 +110,42 @@ class RealEngine:
     def stop(self):
         for one in self.containers() or []:
             self.call("DELETE", f"/containers/{one['Id']}?force=true")
+        kill_process(self.process)
+
+
+class Containerd:
+    def __init__(self, folder):
+        self.folder = folder
+        self.socket = folder + "/containerd.sock"
+        with open(folder + "/config.toml", "w", encoding="utf-8") as f:
+            f.write(f'version = 2\nroot = "{folder}/root"\nstate = "{folder}/state"\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\n'
+                    f'[grpc]\n  address = "{self.socket}"\n')
+        self.start()
+
+    def start(self):
+        with open(self.folder + "/containerd.log", "ab") as log:
+            self.process = subprocess.Popen(["containerd", "--config", self.folder + "/config.toml"], stdout=log, stderr=log, stdin=subprocess.DEVNULL)
+
+        def answers():
+            if self.process.poll() is not None:
+                with open(self.folder + "/containerd.log", encoding="utf-8", errors="replace") as f:
+                    raise AssertionError(f"containerd ended with {self.process.returncode}:\n{f.read()[-2000:]}")
+            return self.ctr("version", check=False).returncode == 0
+        until("containerd to answer", answers, 60)
+
+    def ctr(self, *words, check=True):
+        done = subprocess.run(["ctr", "-a", self.socket, "-n", "nomad", *words], capture_output=True, text=True, check=False, timeout=DEADLINE)
+        assert done.returncode == 0 or not check, (words, done.stderr)
+        return done
+
+    def names(self, what):
+        return self.ctr(what, "ls", "-q").stdout.split()
+
+    def stop(self):
+        for name in self.names("containers"):
+            self.ctr("tasks", "kill", "-s", "9", name, check=False)
+            self.ctr("tasks", "rm", "-f", name, check=False)
+            self.ctr("containers", "rm", name, check=False)
         kill_process(self.process)
 
 

@@ -1,6 +1,7 @@
 #include "agent/config/client_options.h"
 
 #include "agent/config/value_options.h"
+#include "base/letters.h"
 #include "drivers/driver_setup.h"
 
 #include <unistd.h>
@@ -22,13 +23,8 @@ StringMap host_environment() {
     return out;
 }
 
-StringMap task_host_environment(const StringMap& options, bool strict) {
-    StringMap out = host_environment();
-    if (strict) {
-        std::erase_if(out, [](const auto& one) {
-            return one.first != "PATH" && one.first != "HOME";
-        });
-    }
+StringMap task_host_environment(const StringMap& options, StringMap own) {
+    StringMap out = std::move(own);
     std::vector<std::string> denied = drivers::default_denied_env();
     for (const char* key : {"env.blacklist", "env.denylist"}) {
         if (const auto at = options.find(key); at != options.end()) {
@@ -39,6 +35,32 @@ StringMap task_host_environment(const StringMap& options, bool strict) {
         out.erase(name);
     }
     return out;
+}
+
+StringMap shared_host_environment(const StringMap& options, bool strict, const StringMap& own) {
+    StringMap out = task_host_environment(options, own);
+    std::erase_if(out, [&](const auto& variable) {
+        const auto& [name, value] = variable;
+        const std::string lower = lower_case(name);
+        const bool is_proxy = lower == "http_proxy" || lower == "https_proxy" ||
+                              lower == "ftp_proxy" || lower == "all_proxy" || lower == "no_proxy";
+        const bool is_locale = name == "LANG" || name == "LANGUAGE" || name.starts_with("LC_");
+        const bool is_harmless = is_locale || name == "TZ" || (is_proxy && !value.contains('@'));
+        return name != "PATH" && name != "HOME" && (strict || !is_harmless);
+    });
+    if (const auto allowed = options.find("env.allowlist"); allowed != options.end()) {
+        for (const std::string& name : split_list(allowed->second)) {
+            if (const auto at = own.find(name); at != own.end()) {
+                out.insert(*at);
+            }
+        }
+    }
+    return out;
+}
+
+bool shares_node_credentials(const StringMap& options) {
+    const auto at = options.find(drivers::kNodeCredentialsOption);
+    return at != options.end() && at->second == "true";
 }
 
 std::vector<std::string> split_list(const std::string& text) {

@@ -14,9 +14,16 @@ namespace nl::agent {
 
 /// The agent's own.
 StringMap host_environment();
-/// The part of it that jobs may refer to: all but what `options` keep from tasks ("env.denylist";
-/// by default tokens, licences and credentials of clouds); with `strict` PATH and HOME at most.
-StringMap task_host_environment(const StringMap& options, bool strict);
+/// The part of it that raw_exec tasks get: all but what `options` keep from tasks ("env.denylist";
+/// by default tokens, licences and credentials of clouds).
+StringMap task_host_environment(const StringMap& options, StringMap own = host_environment());
+/// The part that other tasks get: PATH, HOME and those that "env.allowlist" names. Without
+/// `strict`, they also get the locale, TZ, and proxies that have no credentials.
+StringMap shared_host_environment(
+    const StringMap& options, bool strict, const StringMap& own = host_environment()
+);
+/// Returns true if downloads may use the agent's SSH keys, AWS profiles and cloud role.
+bool shares_node_credentials(const StringMap& options);
 
 /// The parts between commas, without blanks and empty ones.
 std::vector<std::string> split_list(const std::string& text);

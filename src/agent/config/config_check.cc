@@ -163,6 +163,14 @@ Result<void> check_blocks(const Config& config) {
         NL_TRY_VOID(check_times(inside("server"), config.server.get(), "server."));
     }
     if (config.client) {
+        if (const auto at = config.client->options.find("artifact.node_credentials");
+            at != config.client->options.end() && at->second != "true" && at->second != "false") {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "client.options: artifact.node_credentials must be true or false, got \"{}\"",
+                at->second
+            );
+        }
         if (const auto& options = config.client->options; options.contains("outputs.patience")) {
             const std::string& text = options.at("outputs.patience");
             const auto timeout = parse_duration(text);

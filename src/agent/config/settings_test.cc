@@ -38,11 +38,20 @@ TEST(ClientOptions, JobsReferToNoMoreOfTheAgentsEnvironmentThanItsOwnerLetsThem)
         ASSERT_EQ(::setenv(name, "x", 1), 0);  // NOLINT(concurrency-mt-unsafe)
     }
     const StringMap options{{"env.denylist", "NL_DENIED"}};
-    const StringMap open = task_host_environment(options, false);
+    const StringMap open = task_host_environment(options);
     EXPECT_TRUE(open.contains("NL_OF_THE_AGENT"));
     EXPECT_FALSE(open.contains("NL_DENIED"));
-    EXPECT_EQ(task_host_environment(options, true), (StringMap{{"HOME", "x"}, {"PATH", "x"}}));
-    EXPECT_EQ(task_host_environment({{"env.denylist", "HOME"}}, true), (StringMap{{"PATH", "x"}}));
+    ASSERT_EQ(::setenv("LC_TIME", "C", 1), 0);                        // NOLINT(concurrency-mt-unsafe)
+    ASSERT_EQ(::setenv("ftp_proxy", "http://proxy:1", 1), 0);         // NOLINT(concurrency-mt-unsafe)
+    ASSERT_EQ(::setenv("FTP_PROXY", "http://a:secret@proxy", 1), 0);  // NOLINT(concurrency-mt-unsafe)
+    const StringMap shared = shared_host_environment(options, false);
+    EXPECT_TRUE(shared.contains("LC_TIME") && shared.contains("ftp_proxy"));
+    EXPECT_FALSE(shared.contains("NL_OF_THE_AGENT") || shared.contains("FTP_PROXY"));
+    EXPECT_EQ(shared_host_environment(options, true), (StringMap{{"HOME", "x"}, {"PATH", "x"}}));
+    EXPECT_EQ(
+        shared_host_environment({{"env.denylist", "HOME"}, {"env.allowlist", "NL_OF_THE_AGENT, NL_UNSET"}}, true),
+        (StringMap{{"NL_OF_THE_AGENT", "x"}, {"PATH", "x"}})
+    );
 }
 
 TEST(ServerSettings, BoundsAreThoseOfTheConfiguration) {

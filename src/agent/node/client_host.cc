@@ -7,10 +7,12 @@
 #include "agent/node/parts/node_effects.h"
 #include "agent/node/parts/node_facts.h"
 #include "agent/node/parts/node_network.h"
+#include "agent/node/parts/port_guard.h"
 #include "agent/node/self_drain.h"
 #include "agent/service_manager.h"
 #include "agent/node/state_lock.h"
 #include "agent/publishing/balancer_process.h"
+#include "client/alloc/alloc_directory.h"
 #include "drivers/files/blob_store.h"
 #include "drivers/logs/last_error.h"
 #include "io/clock.h"
@@ -79,6 +81,7 @@ private:
     NodeStorage storage_{setup_, loop_, tasks_};
     NodeDns names_{setup_, loop_};
     NodeNetwork network_{setup_, loop_, session_, names_};
+    PortGuard port_guard_{setup_, loop_};
     NodeDrivers drivers_{setup_, loop_, names_};
     TaskPrograms programs_{loop_, tasks_, drivers_};
     TaskUsage usage_{tasks_, drivers_};
@@ -157,10 +160,15 @@ Result<void> ClientHostImpl::open() {
 
     client::RestoredState restored = client::restore(loaded);
     std::set<Uuid> known;
+    std::vector<env::MakeAllocDir> directories;
     for (const auto& [id, alloc] : restored.allocs) {
         known.insert(id);
+        if (alloc.alloc) {
+            directories.push_back(client::alloc_directory(*alloc.alloc));
+        }
         storage_.logs().begin(alloc.alloc.get());
     }
+    storage_.files().close_existing(std::move(directories));
     drivers_.registry().network().keep_only(std::move(known));
     calls_.open();
 
@@ -196,6 +204,7 @@ Result<void> ClientHostImpl::start() {
         {.on_event =
              [this, effects](const client::Event& event) {
                  network_.observe(event);
+                 port_guard_.observe(event);
                  history_.observe(event);
                  effects.note(event);
              },
@@ -212,6 +221,7 @@ Result<void> ClientHostImpl::start() {
         }
         loop_.start_node();
         node_started_ = true;
+        port_guard_.start();
         facts_.publish_fingerprint();
     });
     usage_.start();
@@ -260,6 +270,7 @@ void ClientHostImpl::stop() {
     loop_.stop();
     history_.stop();
     network_.stop();
+    port_guard_.stop(!started_ || !loop_.node().all_ended());
 
     // What the node has given work, and uses drivers or files for it.
     if (vault_) {

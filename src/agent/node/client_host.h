@@ -27,6 +27,8 @@ public:
         std::string http_address;
         std::string version;
         ClientConfig config;
+        /// The whole configuration, as it was written.
+        Config agent_config;
         Map<PluginConfig> plugins;
         /// The clusters that are enabled, and the rules for them.
         std::vector<VaultOptions> vaults;
@@ -35,6 +37,8 @@ public:
         StringMap consul_attributes;
         /// Absolute; holds client/ and alloc/ unless the configuration names others.
         std::string data_dir;
+        /// The agent's configuration files and directories.
+        std::vector<std::string> config_paths;
         /// A developer's own machine: artifacts may come from it.
         bool dev{false};
         /// acl { enabled }.

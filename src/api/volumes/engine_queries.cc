@@ -1,5 +1,6 @@
 #include "api/volumes/engine_queries.h"
 
+#include "api/handling/access.h"
 #include "api/handling/body.h"
 #include "api/handling/params.h"
 #include "api/handling/reading.h"
@@ -252,11 +253,16 @@ Outcome query_engines(
             {node->id,
              {{"NodeID", node->id.str()},
               {"NodeName", node->name},
-              {"AllowsVolumes", node->attributes.contains("driver.docker.volumes.enabled")}},
+              {"AllowsVolumes", node->attributes.contains("driver.docker.volumes.enabled")},
+              {"HandsOverVolumes", hands_over_docker_volumes(*node, context)}},
              query_for_node(query, namespace_, *node, context)}
         );
     }
     return ask_next_engine(context, std::make_shared<const EngineRound>(std::move(round)), {});
+}
+
+bool hands_over_docker_volumes(const model::Node& node, const Context& context) {
+    return may_manage(context) || node.attributes.contains("driver.docker.volumes.enabled");
 }
 
 std::span<const Route> engine_query_routes() {

@@ -12,8 +12,13 @@
 namespace nl::api {
 
 /// Receives one object for each node that was asked: its answer or an `Error`, and `NodeID`,
-/// `NodeName` and `AllowsVolumes`. The nodes that run the job or have its volumes come first.
+/// `NodeName`, `AllowsVolumes` and `HandsOverVolumes`. The nodes that run the job or have its
+/// volumes come first.
 using AfterEngineQuery = std::function<Outcome(const Context&, const Value::List& answers)>;
+
+/// Returns true if the caller's job may take over Docker's volumes on the node. They belong to no
+/// namespace, so that takes a management token, unless every job may mount them anyway.
+bool hands_over_docker_volumes(const model::Node& node, const Context& context);
 
 /// Returns the query's NeededImages: those of every job, even a stopped one, and of the versions
 /// that a revert would choose.

@@ -69,6 +69,7 @@ struct Obstacles {
     std::set<std::string> data;
     /// True if a container must not be removed, or does not belong to the Compose project.
     bool needs_stop{};
+    /// True if a volume of the cluster would take over one of Docker's.
     bool needs_permission{};
 };
 
@@ -136,9 +137,8 @@ Result<void> check_node(
         "{} ({}). {}Stop them on node {}, and deploy again:\n    {}",
         fmt::join(obstacles.containers, ", "),
         fmt::join(obstacles.data, ", "),
-        obstacles.needs_permission && !node["AllowsVolumes"].flag()
-            ? "First let the nodes hand over Docker's volumes:\n    nomad-lite cluster settings "
-              "set docker.volumes=true\n"
+        obstacles.needs_permission && !node["HandsOverVolumes"].flag()
+            ? "Taking over Docker's volumes requires a management token, so get one first. "
             : "",
         node["NodeName"].text(),
         stop_command(data.job, running, obstacles.needs_stop)

@@ -65,13 +65,16 @@ void check_kept_files(
     for (const auto& [name, volume] : config.client->host_volume) {
         check_kept_files(name, volume.path.value_or(""), report);
     }
-    const std::string parent = config.client->host_volumes_dir.value_or(data_dir + "/host_volumes");
-    for (const std::string& id : io::list_directory(parent).value_or(std::vector<std::string>())) {
-        if (io::exists(fmt::format("{}/{}/{}", parent, id, backup::kKeptFilesDirectory))) {
-            const auto names = agent::stored_volume_names(data_dir);
-            check_kept_files(
-                names && names->contains(id) ? names->at(id) : id, parent + "/" + id, report
-            );
+    const std::string root = config.client->host_volumes_dir.value_or(data_dir + "/host_volumes");
+    for (const std::string& parent : {root, root + "/private"}) {
+        for (const std::string& id :
+             io::list_directory(parent).value_or(std::vector<std::string>())) {
+            if (io::exists(fmt::format("{}/{}/{}", parent, id, backup::kKeptFilesDirectory))) {
+                const auto names = agent::stored_volume_names(data_dir);
+                check_kept_files(
+                    names && names->contains(id) ? names->at(id) : id, parent + "/" + id, report
+                );
+            }
         }
     }
 }

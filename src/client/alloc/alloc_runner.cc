@@ -1,5 +1,6 @@
 #include "client/alloc/alloc_runner.h"
 
+#include "client/alloc/alloc_directory.h"
 #include "base/in_progress.h"
 #include "client/alloc/step_effects.h"
 #include "client/environment/step_values.h"
@@ -117,9 +118,7 @@ void AllocRunner::start(RunnerContext& c, bool previous_ran_here) {
     } else {
         const Ticket ticket = c.tickets.issue(alloc_->id);
         directory_ticket_ = ticket;
-        const bool is_private = group_ != nullptr && group_->tasks.size() == 1 &&
-                                model::runs_as_submitter(*group_);
-        c.out.files.push_back({ticket, env::MakeAllocDir{alloc_->id, is_private}});
+        c.out.files.push_back({ticket, alloc_directory(*alloc_)});
         follow_previous(c, previous_ran_here);
         measure_due_ = c.now.instant + kFirstMeasure;
     }
@@ -356,7 +355,7 @@ TaskEnv AllocRunner::env_of(const RunnerContext& c, const model::Task& task) con
          paths,
          network_.get(),
          nullptr,
-         has_images(task.driver) ? nullptr : &c.settings.host_env}
+         c.settings.host_env_of(task.driver)}
     );
 }
 

@@ -26,9 +26,14 @@ std::string complaint(std::string_view name) {
                "the interpolation expression, but found "
                "extra characters.";
     }
+    const bool may_be_agents = !name.empty() && !name.starts_with("NOMAD_") &&
+                               name.front() >= 'A' && name.front() <= 'Z';
     return fmt::format(
-        "Unknown variable; There is no variable named \"{}\".",
-        name.substr(0, name.find_first_of(".["))
+        "Unknown variable; There is no variable named \"{}\".{}",
+        name.substr(0, name.find_first_of(".[")),
+        may_be_agents ? " An exec or java task gets a variable of the agent only if the node's "
+                        "option env.allowlist names it."
+                      : ""
     );
 }
 

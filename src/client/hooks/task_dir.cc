@@ -12,7 +12,8 @@ env::MakeTaskDir task_directory(
         task.name,
         task.user,
         task.resources ? task.resources->secrets_mb : 0,
-        !has_own_files(task.driver),
+        // Any job may name the user of a virtual machine, who must not see the other tasks' links.
+        !has_own_files(task.driver) && (task.driver != "qemu" || task.user.empty()),
         only_missing
     };
 }

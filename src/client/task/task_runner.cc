@@ -209,7 +209,7 @@ TaskEnv TaskRunner::make_env(const RunnerContext& c, const HookEnv& hooks) const
          paths,
          network_.get(),
          hooks.secrets,
-         has_images(task_->driver) ? nullptr : &c.settings.host_env}
+         c.settings.host_env_of(task_->driver)}
     );
     env.add(hooks.variables);
     return env;

@@ -9,6 +9,7 @@
 #include "drivers/artifacts/git.h"
 #include "drivers/artifacts/object_store.h"
 #include "drivers/artifacts/source.h"
+#include "drivers/files/closed_directory.h"
 #include "drivers/files/file_times.h"
 #include "drivers/files/task_paths.h"
 #include "drivers/files/upload_overlay.h"
@@ -113,7 +114,19 @@ public:
         }
         NL_TRY(const Staging staging, Staging::make(directory_));
         folder_ = staging.path();
-        NL_TRY_VOID(is_output ? fetch_outputs() : is_image ? fetch_image(alloc_dir) : fetch());
+        const bool is_clone = source_.getter == "git" || source_.getter == "hg";
+        if (is_clone && !io::exists(secrets_memory_of(alloc_dir, work_.task))) {
+            // An agent that may not mount cannot give the download program a shorter way there.
+            NL_TRY_VOID(close_directory(alloc_dir, other_accounts({"nobody"})));
+        }
+        auto fetched = is_output ? fetch_outputs() : is_image ? fetch_image(alloc_dir) : fetch();
+        if (!fetched && source_.lacks_credentials() && !options_.has_node_logins) {
+            fetched.error().message += fmt::format(
+                "; to use the node's own credentials, set its client option \"{}\" = \"true\"",
+                kNodeCredentialsOption
+            );
+        }
+        NL_TRY_VOID(fetched);
         return work_.chown ? give_destination() : Result<void>{};
     }
 

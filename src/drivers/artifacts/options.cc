@@ -58,6 +58,7 @@ void add_node_logins(
         const auto at = environment.find(name);
         return at == environment.end() ? "" : at->second;
     };
+    options.has_node_logins = true;
     const auto may_ask = [&](const char* name) { return denied.find(name) == std::string::npos; };
     for (const char* name : {"AWS_METADATA_URL", "AWS_EC2_METADATA_SERVICE_ENDPOINT"}) {
         if (options.aws_metadata.empty()) {

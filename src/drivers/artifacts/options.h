@@ -16,6 +16,9 @@
 
 namespace nl::drivers {
 
+/// The client option that lets downloads use the credentials of add_node_logins.
+inline constexpr const char* kNodeCredentialsOption = "artifact.node_credentials";
+
 struct ArtifactOptions {
     Duration http_read_timeout{minutes(30)};
     std::uint64_t http_max_bytes{100ULL << 30};
@@ -33,6 +36,8 @@ struct ArtifactOptions {
     std::vector<std::string> egress_deny_ports;
     /// Variables of the agent that set_environment_variables names: proxies, keys of stores.
     StringMap environment;
+    /// Set by add_node_logins.
+    bool has_node_logins{};
     /// Keys that git logs in with where the job has none ("/root/.ssh"); "" for none.
     std::string ssh_folder;
     /// Files with the keys of hosts that git and hg may reach over ssh, beside the system's.

@@ -173,6 +173,9 @@ private:
         }
         if (const std::string profile = source.option("aws_profile"); !profile.empty()) {
             std::string file = variable(options_, "AWS_SHARED_CREDENTIALS_FILE");
+            if (file.empty() && !options_.has_node_logins) {
+                return fail(ErrorCode::PermissionDenied, "aws_profile reads the agent's own files");
+            }
             if (file.empty()) {
                 const std::string home = variable(options_, "HOME");
                 file = (home.empty() ? "/root" : home) + "/.aws/credentials";

@@ -179,6 +179,11 @@ std::string ArtifactSource::option(const std::string& key) const {
     return at == query.end() ? "" : at->second;
 }
 
+bool ArtifactSource::lacks_credentials() const {
+    return getter == "gcs" || (getter == "s3" && option("aws_access_key_id").empty()) ||
+           (url.starts_with("ssh") && option("sshkey").empty());
+}
+
 std::string ArtifactSource::file_name() const {
     const std::size_t host = url.find("://");
     const std::size_t from = host == std::string::npos ? 0 : url.find('/', host + 3);

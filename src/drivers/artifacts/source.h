@@ -25,6 +25,8 @@ struct ArtifactSource {
     std::string option(const std::string& key) const;
     /// The last part of the URL's path.
     std::string file_name() const;
+    /// Returns true if the source brings no credentials for a server that usually requires them.
+    bool lacks_credentials() const;
 };
 /// Errors: InvalidArgument for what is not understood.
 Result<ArtifactSource> parse_artifact_source(const std::string& source, const StringMap& options);

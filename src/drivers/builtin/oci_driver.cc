@@ -240,10 +240,11 @@ Result<OciOptions> read_oci_options(
     }
     OciOptions out;
     out.directory = options.state_dir + "/" + driver;
-    if (!options.strict) {
-        out.host_env = options.host_env;
-        out.denied_env = setup.denied_env();
+    if (!options.strict || options.options.contains("env.allowlist")) {
+        out.host_env = options.shared_env;
     }
+    out.hidden_paths = options.config_paths;
+    out.hidden_paths.emplace_back("/etc/nomad.d");
     out.chroot_env = options.chroot_env;
     out.rights = task_rights(plugin.allow_caps, options.strict);
     out.no_pivot_root = plugin.no_pivot_root;
@@ -457,7 +458,7 @@ Result<OciInput> OciDriver::input(const client::TaskSpec& task, const OciCommand
         in.root = root.string();
     }
     if (command.image.empty()) {
-        add_root_files(options_.chroot_env, task, in);
+        add_root_files(options_.chroot_env, options_.hidden_paths, task, in);
     }
     add_task_files(task, in);
     NL_TRY_VOID(add_name_files(
@@ -467,16 +468,9 @@ Result<OciInput> OciDriver::input(const client::TaskSpec& task, const OciCommand
     NL_TRY(in.devices, devices_of_task(task));
 
     StringMap env = task.env;
-    if (!task.user.empty()) {
-        add_login(in.user, env);
-    }
-    for (const auto& [name, value] : options_.host_env) {
-        if (std::ranges::find(options_.denied_env, name) == options_.denied_env.end()) {
-            env.try_emplace(name, value);
-        }
-    }
-    env.try_emplace("PATH", kDefaultPath);
     add_login(in.user, env);
+    env.insert(options_.host_env.begin(), options_.host_env.end());
+    env.try_emplace("PATH", kDefaultPath);
     for (const auto& [name, value] : env) {
         in.env.push_back(name + "=" + value);
     }

@@ -36,9 +36,10 @@ struct OciOptions {
     bool allow_host_ipc{};
     /// For nodes whose root is a RAM disk.
     bool no_pivot_root{};
-    /// The agent's environment, which tasks get below their own, without `denied_env`.
+    /// The agent's variables that tasks get below their own.
     StringMap host_env;
-    std::vector<std::string> denied_env;
+    /// Paths of the node that tasks see only if `chroot_env` names them.
+    std::vector<std::string> hidden_paths;
     UserPolicy users;
     DeniedIds denied_ids;
     /// Processes and threads of a task at most; 0: no limit.

@@ -128,14 +128,13 @@ protected:
     client::TaskSpec task_;
 };
 
-TEST_F(ContainerdPlanTest, TheCommunitysBlockHasItsDefaultsUnlessRulesAreStrict) {
-    const auto open = *read_containerd_policy({}, {.of_community_plugin = true});
-    const auto strict = *read_containerd_policy({}, {.strict = true, .of_community_plugin = true});
+TEST_F(ContainerdPlanTest, ABlockAllowsOnlyWhatItStates) {
+    const auto open = *read_containerd_policy({{"allow_privileged", Value(true)}});
+    const auto strict = *read_containerd_policy({}, true);
     for (const char* option : {"privileged", "host_network"}) {
         EXPECT_TRUE(plan(open, {{option, Value(true)}})) << option;
         EXPECT_FALSE(plan(strict, {{option, Value(true)}})) << option;
     }
-    // Docker's rules hold where nobody wrote a block.
     const auto plain = *read_containerd_policy({});
     EXPECT_FALSE(plan(plain, {{"privileged", Value(true)}}));
     EXPECT_TRUE(plan(plain, {{"host_network", Value(true)}}));

@@ -4,13 +4,13 @@
 #include "drivers/engine/options/mounts.h"
 #include "drivers/engine/options/privileges.h"
 #include "drivers/engine/options/task_config.h"
+#include "drivers/oci/allowed_devices.h"
 #include "drivers/oci/capabilities.h"
 #include "drivers/oci/oci_files.h"
 #include "io/files.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
-#include <filesystem>
 #include "drivers/processes/cgroup_controllers.h"
 #include "drivers/oci/nvidia_cdi.h"
 
@@ -196,13 +196,9 @@ Result<void> add_ctr_devices(
         NL_TRY_VOID(add_nvidia_libraries({"/var/run/cdi", "/etc/cdi"}, in));
     }
     for (const std::string& path : c.devices) {
-        std::error_code error;
-        const std::string real = std::filesystem::weakly_canonical(path, error).string();
-        if (!policy.allow_privileged && policy.allow_devices &&
-            std::ranges::find(*policy.allow_devices, real) == policy.allow_devices->end()) {
-            return fail(
-                ErrorCode::PermissionDenied, "device {} is not in the node's allow_devices", path
-            );
+        std::string real = path;
+        if (!policy.allow_privileged) {
+            NL_TRY(real, allowed_device(path, policy.allow_devices));
         }
         NL_TRY(OciDevice one, device_of_node({.host_path = real, .task_path = path}));
         in.devices.push_back(std::move(one));
@@ -265,9 +261,7 @@ Result<void> add_ctr_files(
 
 }  // namespace
 
-Result<ContainerdPolicy> read_containerd_policy(
-    const ValueMap& block, const ContainerdDefaults& defaults
-) {
+Result<ContainerdPolicy> read_containerd_policy(const ValueMap& block, bool strict) {
     NL_TRY(
         CtrPluginBlock plugin, read_config<CtrPluginBlock>("plugin \"containerd-driver\"", block)
     );
@@ -294,18 +288,17 @@ Result<ContainerdPolicy> read_containerd_policy(
             out.socket
         );
     }
-    const bool open = defaults.of_community_plugin && !defaults.strict;
-    out.strict = defaults.strict;
-    out.allow_privileged = plugin.allow_privileged.value_or(open);
-    out.allow_host_network = plugin.allow_host_network.value_or(!defaults.strict);
+    out.strict = strict;
+    out.allow_privileged = plugin.allow_privileged.value_or(false);
+    out.allow_host_network = plugin.allow_host_network.value_or(!strict);
     out.allow_caps = plugin.allow_caps.value_or(
-        open || out.allow_privileged ? std::vector<std::string>{"all"} : default_capabilities()
+        out.allow_privileged ? std::vector<std::string>{"all"} : default_capabilities()
     );
     out.allow_devices = plugin.allow_devices;
-    if (defaults.strict && !out.allow_devices) {
+    if (strict && !out.allow_devices) {
         out.allow_devices.emplace();
     }
-    out.volumes_enabled = plugin.volumes ? plugin.volumes->enabled.value_or(open) : open;
+    out.volumes_enabled = plugin.volumes && plugin.volumes->enabled.value_or(false);
     out.pids_limit = plugin.pids_limit;
     out.insecure_registries = plugin.insecure_registries;
     if (plugin.auth) {

@@ -28,7 +28,7 @@ struct ContainerdPolicy {
     bool allow_privileged{};
     bool allow_host_network{true};
     std::vector<std::string> allow_caps;
-    /// Any, if the owner names none.
+    /// The common ones, if the owner names none.
     std::optional<std::vector<std::string>> allow_devices;
     bool volumes_enabled{};
     std::int64_t pids_limit{8192};
@@ -41,18 +41,8 @@ struct ContainerdPolicy {
     Duration gc_dangling_period{minutes(5)};
     Duration gc_dangling_grace{minutes(5)};
 };
-/// What holds where the owner wrote nothing.
-struct ContainerdDefaults {
-    /// `hardening = "strict"`.
-    bool strict{};
-    /// The block has the name of the community's plugin: its defaults hold, which allow privileged
-    /// containers and host paths.
-    bool of_community_plugin{};
-};
-/// Errors: InvalidArgument, naming the option.
-Result<ContainerdPolicy> read_containerd_policy(
-    const ValueMap& block, const ContainerdDefaults& defaults = {}
-);
+/// `strict` is `hardening = "strict"`. Errors: InvalidArgument, naming the option.
+Result<ContainerdPolicy> read_containerd_policy(const ValueMap& block, bool strict = false);
 
 /// What an image says of how it is run.
 struct ImageConfig {

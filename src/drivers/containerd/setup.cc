@@ -57,10 +57,7 @@ Result<void> add_containerd(DriverSetup& setup) {
         options.plugins.contains("containerd-driver") && !options.plugins.contains("containerd");
     NL_TRY(
         ContainerdPolicy policy,
-        read_containerd_policy(
-            of_community ? community : own,
-            {.strict = options.strict, .of_community_plugin = of_community}
-        )
+        read_containerd_policy(of_community ? community : own, options.strict)
     );
     if (!policy.enabled || (!setup.allows("containerd") && !setup.allows("containerd-driver"))) {
         return {};

@@ -8,6 +8,7 @@
 #include "drivers/engine/named_volumes.h"
 #include "drivers/engine/options/container_network.h"
 #include "drivers/engine/stop_record.h"
+#include "drivers/files/closed_directory.h"
 #include "drivers/fingerprint/slow.h"
 #include "drivers/oci/oci_files.h"
 #include "drivers/processes/cgroup_controllers.h"
@@ -16,8 +17,23 @@
 #include "io/log.h"
 #include "model/allocation/unreleased_image.h"
 
+#include <sys/stat.h>
+#include <unistd.h>
+
 namespace nl::drivers {
 namespace {
+
+/// An engine that runs under another account mounts the allocation's directories as that account.
+Result<void> admit_rootless_engine(std::string_view endpoint, const client::TaskSpec& task) {
+    constexpr std::string_view kScheme = "unix://";
+    struct stat socket{};
+    if (!endpoint.starts_with(kScheme) ||
+        ::stat(std::string(endpoint.substr(kScheme.size())).c_str(), &socket) != 0 ||
+        socket.st_uid == ::geteuid()) {
+        return {};
+    }
+    return close_directory(task.task_dir.substr(0, task.task_dir.rfind('/')), {socket.st_uid});
+}
 
 bool may_help_to_retry(const Error& error) {
     return error.code == ErrorCode::Unavailable || error.code == ErrorCode::Timeout ||
@@ -168,6 +184,9 @@ static Result<void> add_card_devices(
 
 Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::TaskSpec& spec) {
     open_to_image_user(spec);
+    if (rootless_) {
+        NL_TRY_VOID(admit_rootless_engine(policy_.endpoint, spec));
+    }
     EnginePolicy policy = policy_;
     policy.api_minor = engine_.api_minor();
     policy.rootless = rootless_;

@@ -209,18 +209,16 @@ TEST_F(EngineTest, VolumesAreOffUnlessTheOwnerTurnsThemOn) {
     EXPECT_EQ(refusal("mount", named), "");
 }
 
-TEST_F(EngineTest, TheBlockOfPodmansOwnPluginHasItsDefaults) {
-    const ValueMap off{{"volumes", Value(Value::Map{{"enabled", Value(false)}})}};
-    const auto read = [](const ValueMap& block, bool strict) {
-        return *read_policy(Engine::Podman, block, {.strict = strict, .of_podman_plugin = true});
+TEST_F(EngineTest, TheBlockOfPodmansOwnPluginAllowsOnlyWhatItStates) {
+    const ValueMap on{{"volumes", Value(Value::Map{{"enabled", Value(true)}})}};
+    const auto read = [](const ValueMap& block) {
+        return *read_policy(Engine::Podman, block, {.of_podman_plugin = true});
     };
-    EXPECT_TRUE(read({}, false).volumes_enabled);
-    EXPECT_TRUE(read({}, false).allow_privileged);
-    EXPECT_FALSE(read(off, false).volumes_enabled);
-    EXPECT_FALSE(read({}, true).volumes_enabled);
-    EXPECT_FALSE(read({}, true).allow_privileged);
+    EXPECT_FALSE(read({}).volumes_enabled);
+    EXPECT_FALSE(read(on).allow_privileged);
+    EXPECT_TRUE(read(on).volumes_enabled);
     EXPECT_EQ(
-        read({{"socket_path", Value("unix://run/podman/podman.sock")}}, false).endpoint,
+        read({{"socket_path", Value("unix://run/podman/podman.sock")}}).endpoint,
         "unix:///run/podman/podman.sock"
     );
 }
@@ -231,7 +229,6 @@ TEST_F(EngineTest, OrdinaryJobsAreRefusedUnderStrictRulesOnly) {
         {"network_mode", Value("host")},
         {"network_mode", Value("container:proxy")},
         {"devices", Value(Value::List{device})},
-        {"security_opt", list({"seccomp=unconfined", "label=disable"})},
         {"cgroupns", Value("host")}
     };
     for (const auto& [option, value] : ordinary) {
@@ -246,6 +243,26 @@ TEST_F(EngineTest, OrdinaryJobsAreRefusedUnderStrictRulesOnly) {
     policy_ =
         *read_policy(Engine::Docker, {{"allow_devices", list({"/dev/null"})}}, {.strict = true});
     EXPECT_EQ(refusal("devices", Value(Value::List{device})), "");
+}
+
+TEST_F(EngineTest, DisksMemoryAndWeakerConfinementNeedTheOwnersWord) {
+    const auto device = [&](const std::string& path) {
+        return refusal("devices", Value(Value::List{Value(Value::Map{{"host_path", path}})}));
+    };
+    policy_ = *read_policy(Engine::Docker, {});
+    for (const char* path : {"/dev/sda", "/dev/nvme0", "/dev/sg0", "/dev/mem", "/dev", "/dev/dri/../sda", "/srv/node"}) {
+        EXPECT_THAT(device(path), HasSubstr("allow_devices")) << path;
+    }
+    for (const char* path : {"/dev/dri", "/dev/nvidia0", "/dev/ttyUSB0", "/dev/snd", "/dev/video0", "/dev/net/tun", "/dev/fuse"}) {
+        EXPECT_EQ(device(path), "") << path;
+    }
+    for (const char* option : {"seccomp=unconfined", "seccomp={}", "apparmor:unconfined", "label=disable", "systempaths=unconfined"}) {
+        EXPECT_THAT(refusal("security_opt", list({option})), HasSubstr("allow_security_opts")) << option;
+    }
+    EXPECT_EQ(refusal("security_opt", list({"no-new-privileges:true", "apparmor=docker-default"})), "");
+    policy_ = *read_policy(Engine::Docker, {{"allow_devices", list({"/dev/sda"})}, {"allow_security_opts", list({"label=disable"})}});
+    EXPECT_EQ(device("/dev/sda"), "");
+    EXPECT_EQ(refusal("security_opt", list({"label=disable"})), "");
 }
 
 TEST_F(EngineTest, NamespacesOfTheNodeNeedItsOwnersWord) {

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/codec.h"
 #include "drivers/files/alloc_archive.h"
+#include "drivers/files/closed_directory.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
@@ -272,7 +273,11 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MakeAllocDir& work) {
         return Bytes{};
     }
     const bool has_data = io::exists(base + "/alloc/data");
-    NL_TRY_VOID(make_dir(base, 0755));
+    if (::mkdir(base.c_str(), 0700) != 0 && errno != EEXIST) {
+        return from_errno(base, errno);
+    }
+    NL_TRY_VOID(close_directory(base, other_accounts(work.users)));
+    secrets_users_.insert(work.secrets_users.begin(), work.secrets_users.end());
     NL_TRY_VOID(make_dir(base + "/alloc", 0777));
     NL_TRY_VOID(make_data_dir(base + "/alloc/data", {}));
     NL_TRY_VOID(make_dir(base + "/alloc/logs", 0777));
@@ -281,6 +286,22 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MakeAllocDir& work) {
         NL_TRY_VOID(make_dir(base + "/" + supervisor::kUnsentDir, 0700));
     }
     return has_data ? Bytes{} : Bytes(env::kMadeAllocData);
+}
+
+void DiskTaskFiles::close_existing(std::vector<env::MakeAllocDir> allocs) {
+    loop_.must_post([this, allocs = std::move(allocs)] {
+        const auto restrict_to = [](const std::string& path, const std::vector<std::string>& users) {
+            const auto closed = close_directory(path, other_accounts(users));
+            if (!closed && closed.error().code != ErrorCode::NotFound) {
+                io::log_error("client", "cannot close a directory to other accounts: {}", closed.error().message);
+            }
+        };
+        for (const env::MakeAllocDir& work : allocs) {
+            restrict_to(alloc_dir(work.alloc), work.users);
+            secrets_users_.insert(work.secrets_users.begin(), work.secrets_users.end());
+        }
+        restrict_to(secrets_root(), {secrets_users_.begin(), secrets_users_.end()});
+    });
 }
 
 DiskTaskFiles::Answer DiskTaskFiles::run(const env::MakeTaskDir& work) {
@@ -307,6 +328,9 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MakeTaskDir& work) {
         return there ? Bytes{} : Bytes(made);
     }
     NL_TRY_VOID(make_dir(memory, 0700, owner));
+    if (work.link_secrets && owner.uid > 0 && secrets_users_.contains(work.user)) {
+        NL_TRY_VOID(close_directory(secrets_root(), other_accounts({work.user})));
+    }
     NL_TRY_VOID(place_api(memory));
     NL_TRY_VOID(place_secrets(work, memory, secrets));
     return in_memory ? Bytes{} : Bytes(made);

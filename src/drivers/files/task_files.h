@@ -84,6 +84,8 @@ public:
     void perform(env::FileCall call) override;
     /// Removes what lies below the root now and belongs to none of these.
     void remove_all_but(std::set<Uuid> keep);
+    /// Closes the directories of restored allocations, including finished ones, to other accounts.
+    void close_existing(std::vector<env::MakeAllocDir> allocs);
 
 private:
     DiskTaskFiles(Options options, OnDone on_done);
@@ -140,6 +142,8 @@ private:
     /// Directories in memory, by allocation.
     std::map<Uuid, std::set<std::string>> secrets_;
     bool memory_ready_ = false;
+    /// The users who may follow links into that memory. Belongs to the loop.
+    std::set<std::string> secrets_users_;
     /// A directory that outlives the agent: tasks have it mounted, and find the next one's socket.
     std::string api_dir() const {
         return (memory_ready_ ? secrets_root() : options_.root) + "/.api";

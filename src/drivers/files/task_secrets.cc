@@ -103,14 +103,14 @@ Result<std::string> DiskTaskFiles::secrets_memory(const env::MakeTaskDir& work) 
     constexpr unsigned long kFlags = MS_NOSUID | MS_NODEV | MS_NOEXEC;
     const std::string root = secrets_root();
     if (!memory_ready_) {
-        NL_TRY_VOID(make_dir(root, 0711));
+        NL_TRY_VOID(make_dir(root, 0700));
         struct stat outside{};
         struct stat inside{};
         if (stat(options_.root.c_str(), &outside) != 0 || stat(root.c_str(), &inside) != 0) {
             return from_errno(root, errno);
         }
         if (outside.st_dev == inside.st_dev &&
-            mount("tmpfs", root.c_str(), "tmpfs", kFlags, "mode=0711,size=256m,nr_inodes=131072") !=
+            mount("tmpfs", root.c_str(), "tmpfs", kFlags, "mode=0700,size=256m,nr_inodes=131072") !=
                 0) {
             // Without the right to mount (in a container) the disk has to do, as it does for Nomad.
             const int error = errno;
@@ -155,6 +155,8 @@ Result<void> DiskTaskFiles::place_secrets(
         return symlink(memory.c_str(), path.c_str()) == 0 ? Result<void>{}
                                                           : from_errno(path, errno);
     }
+    // The task's previous start may have left a link here.
+    unlink(path.c_str());
     NL_TRY_VOID(make_dir(path, 0700));
     struct stat at{};
     struct stat there{};

@@ -19,8 +19,8 @@ Result<OciDevice> device_of_node(const client::TaskDevice& device);
 /// Errors: NotFound.
 Result<std::vector<OciDevice>> devices_of_task(const client::TaskSpec& task);
 
-/// Who a task is inside, only its image knows: its secrets/ are for everybody, and the folder
-/// above, which is root's alone, lets nobody there but by the container's own mounts.
+/// Only the image knows the task's user, so secrets/ is opened to everyone. The directories above
+/// it are closed, which leaves the container's own mounts as the only way there.
 void open_to_image_user(const client::TaskSpec& task);
 
 /// As the first process of a container whose config.json lies in `folder`, in all but what it runs.

@@ -17,17 +17,6 @@
 #include <vector>
 
 namespace nl::drivers {
-namespace {
-
-/// The maximum number of task-supplied entries at the top level of the root.
-constexpr std::size_t kTaskRootEntriesMax = 256;
-/// The maximum number of symlinks followed in one path, as in the kernel.
-constexpr int kLinksMax = 40;
-
-/// Directories that are private to each container and never come from the node.
-constexpr std::array<std::string_view, 7> kPrivateDirectories{
-    "/alloc", "/local", "/secrets", "/tmp", "/dev", "/proc", "/sys"
-};
 
 const StringMap& default_chroot() {
     static const StringMap kPaths{
@@ -45,6 +34,18 @@ const StringMap& default_chroot() {
     };
     return kPaths;
 }
+
+namespace {
+
+/// The maximum number of task-supplied entries at the top level of the root.
+constexpr std::size_t kTaskRootEntriesMax = 256;
+/// The maximum number of symlinks followed in one path, as in the kernel.
+constexpr int kLinksMax = 40;
+
+/// Directories that are private to each container and never come from the node.
+constexpr std::array<std::string_view, 7> kPrivateDirectories{
+    "/alloc", "/local", "/secrets", "/tmp", "/dev", "/proc", "/sys"
+};
 
 /// Normalizes "a//b/" to "/a/b". ".." cannot go above the root.
 std::string normalize_absolute_path(const std::string& text) {
@@ -154,9 +155,35 @@ bool can_overlay(const std::string& source, const std::string& empty) {
            ::umount2(empty.c_str(), MNT_DETACH) == 0;
 }
 
+/// Covers the `hidden` paths that the last mount would show.
+void hide_in_last_mount(const std::vector<std::string>& hidden, OciInput& in) {
+    std::error_code error;
+    const std::string real =
+        std::filesystem::weakly_canonical(in.mounts.back().source, error).string();
+    const std::string destination = in.mounts.back().destination;
+    std::string covered;
+    for (const std::string& path : hidden) {
+        if (error || path == real || !is_within_directory(path, real) || !root_path_exists(path) ||
+            (!covered.empty() && is_within_directory(path, covered))) {
+            continue;
+        }
+        covered = path;
+        in.mounts.push_back(
+            {.source = is_host_directory(path) ? "" : "/dev/null",
+             .destination = destination + (real == "/" ? path : path.substr(real.size())),
+             .read_only = true}
+        );
+    }
+}
+
 }  // namespace
 
-void add_root_files(const StringMap& chroot_env, const client::TaskSpec& task, OciInput& in) {
+void add_root_files(
+    const StringMap& chroot_env,
+    std::vector<std::string> hidden,
+    const client::TaskSpec& task,
+    OciInput& in
+) {
     const std::map<std::string, std::string> inside = paths_inside(chroot_env);
     std::error_code error;
     const std::string allocs =
@@ -164,6 +191,12 @@ void add_root_files(const StringMap& chroot_env, const client::TaskSpec& task, O
             std::filesystem::path(task.alloc_dir).parent_path().parent_path(), error
         )
             .string();
+    hidden.push_back(allocs);
+    for (std::string& path : hidden) {
+        path = std::filesystem::weakly_canonical(path, error).string();
+    }
+    // Parents come first, and hide what is below them.
+    std::ranges::sort(hidden);
     for (const auto& [to, from] : inside) {
         if (!root_path_exists(from) || is_within_directory(from, allocs)) {
             continue;
@@ -180,19 +213,8 @@ void add_root_files(const StringMap& chroot_env, const client::TaskSpec& task, O
             mount.over.push_back(own);
         }
         in.mounts.push_back(std::move(mount));
+        hide_in_last_mount(hidden, in);
     }
-    // Hide other tasks' files, regardless of how much of the node is mounted.
-    std::vector<OciMount> hidden;
-    for (const OciMount& mount : in.mounts) {
-        const std::string real = std::filesystem::weakly_canonical(mount.source, error).string();
-        if (!error && allocs.size() > 1 && is_within_directory(allocs, real)) {
-            const std::string below = real == "/" ? allocs : allocs.substr(real.size());
-            hidden.push_back(
-                {.source = "", .destination = mount.destination + below, .read_only = true}
-            );
-        }
-    }
-    in.mounts.insert(in.mounts.end(), hidden.begin(), hidden.end());
     add_task_supplied_files(task.task_dir, inside, in);
 }
 

@@ -11,9 +11,17 @@
 
 namespace nl::drivers {
 
+/// Returns the value of `chroot_env` on a node that sets none.
+const StringMap& default_chroot();
 /// Adds mounts for `chroot_env`, which maps node paths to container paths (empty selects the
-/// default set). Missing sources are skipped, and other allocations are always hidden.
-void add_root_files(const StringMap& chroot_env, const client::TaskSpec& task, OciInput& in);
+/// default set). Missing sources are skipped, and other allocations are always hidden. The
+/// `hidden` paths of the node appear empty, unless `chroot_env` names them.
+void add_root_files(
+    const StringMap& chroot_env,
+    std::vector<std::string> hidden,
+    const client::TaskSpec& task,
+    OciInput& in
+);
 /// Returns true if the task's /etc/resolv.conf is the node's, but is a symlink to a file that the
 /// task cannot see.
 bool has_dangling_resolver(const OciInput& in);

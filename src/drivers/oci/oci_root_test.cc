@@ -40,7 +40,7 @@ protected:
     void write(const std::string& name) const { std::ofstream(dir_ + "/" + name) << "x"; }
     OciInput input(const StringMap& chroot_env) const {
         OciInput in;
-        add_root_files(chroot_env, task_, in);
+        add_root_files(chroot_env, hidden_, task_, in);
         add_task_files(task_, in);
         const auto made = add_mount_points(dir_ + "/bundle", in);
         EXPECT_TRUE(made.has_value()) << made.error().message;
@@ -56,6 +56,7 @@ protected:
     }
 
     std::string dir_;
+    std::vector<std::string> hidden_;
     client::TaskSpec task_;
 };
 
@@ -93,6 +94,19 @@ TEST_F(OciRoot, OtherAllocationsAreNeverSeen) {
     const OciMount* hidden = at(in, "/srv/allocs");
     ASSERT_NE(hidden, nullptr);
     EXPECT_TRUE(fs::is_empty(hidden->source));
+}
+
+TEST_F(OciRoot, TheAgentsConfigurationIsSeenOnlyWhereItIsNamed) {
+    const std::string etc = dir_ + "/node/etc";
+    write("node/etc/agent.hcl");
+    write("node/etc/ssl/key");
+    hidden_ = {etc + "/ssl/key", etc + "/ssl", etc + "/agent.hcl", etc + "/missing"};
+    const OciInput in = input({{etc, "/etc"}, {etc + "/ssl/cert", "/etc/ssl/cert"}});
+    const RootView view(in, dir_ + "/bundle/rootfs");
+    EXPECT_EQ(view.node_path("/etc/agent.hcl"), "/dev/null");
+    EXPECT_EQ(view.node_path("/etc/ssl/key"), "");
+    EXPECT_EQ(view.node_path("/etc/ssl/cert"), etc + "/ssl/cert");
+    EXPECT_EQ(at(in, "/etc/missing"), nullptr);
 }
 
 TEST_F(OciRoot, PathsAreFollowedAsTheTaskFollowsThem) {

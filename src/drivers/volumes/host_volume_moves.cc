@@ -36,7 +36,7 @@ void HostVolumes::serve(protocol::VolumeCall call, OnReply done) {
 }
 
 std::string HostVolumes::link_directory(const std::string& id) const {
-    return fmt::format("{}/{}.links", options_.volumes_dir, id);
+    return directory_of(id) + ".links";
 }
 
 Result<VolumeReply> HostVolumes::run_step(protocol::VolumeCall& call) {
@@ -97,7 +97,7 @@ Result<VolumeReply> HostVolumes::run_step(protocol::VolumeCall& call) {
 }
 
 Result<std::string> HostVolumes::prepare_copy(const model::HostVolume& volume) {
-    const std::string path = options_.volumes_dir + "/" + volume.id;
+    const std::string path = directory_of(volume.id);
     const std::optional<model::HostVolume> own = find(volume.id);
     const bool is_ours = own && own->plugin_id == "mkdir" && own->host_path == path;
     if (!is_ours && io::exists(path)) {
@@ -117,7 +117,6 @@ Result<std::string> HostVolumes::prepare_copy(const model::HostVolume& volume) {
         copy.state = model::kVolumeMoving;
         NL_TRY_VOID(keep(copy));
     }
-    NL_TRY_VOID(io::make_directories(options_.volumes_dir, 0711));
     NL_TRY_VOID(io::make_directories(path, 0700));
     return path;
 }
@@ -186,7 +185,7 @@ Result<void> HostVolumes::clear_for_restore(const model::HostVolume& volume) {
     }
     MovePass& pass = passes_[volume.id];
     pass = {.token = std::max(pass.token, volume.modify_index)};
-    const std::string path = options_.volumes_dir + "/" + volume.id;
+    const std::string path = directory_of(volume.id);
     std::error_code error;
     if (volume.plugin_id != "mkdir" || !io::exists(path) ||
         std::filesystem::is_empty(path, error)) {
@@ -198,7 +197,7 @@ Result<void> HostVolumes::clear_for_restore(const model::HostVolume& volume) {
         return fail(ErrorCode::FailedPrecondition, "{}: {}", path, error.message());
     }
     io::log_warn("client", "kept an older copy of host volume \"{}\" in {}", volume.name, kept);
-    return io::sync_directory(options_.volumes_dir);
+    return io::sync_directory(path.substr(0, path.rfind('/')));
 }
 
 Result<VolumeReply> HostVolumes::forget_orphan(const std::string& id) {

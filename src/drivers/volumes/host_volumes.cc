@@ -1,5 +1,6 @@
 #include "drivers/volumes/host_volumes.h"
 
+#include "drivers/files/closed_directory.h"
 #include "drivers/processes/plugin_program.h"
 #include "io/clock.h"
 #include "io/files.h"
@@ -52,10 +53,25 @@ std::string member(std::string_view json, std::string_view name) {
     return std::string(rest.substr(0, rest.find_first_of(",} \r\n")));
 }
 
+/// Closes the directory of volumes if the agent created it, and returns it. One that the user
+/// created keeps its mode, so new volumes go into a subdirectory if other accounts can enter it.
+std::string closed_volumes_directory(const std::string& directory, bool is_named) {
+    struct stat info{};
+    if (::stat(directory.c_str(), &info) != 0 || (info.st_mode & S_IXOTH) == 0) {
+        return directory;
+    }
+    constexpr mode_t kModeOfAgent = 0711;
+    const bool is_ours = !is_named || (info.st_mode & 07777U) == kModeOfAgent;
+    return is_ours && close_directory(directory) ? directory : directory + "/private";
+}
+
 }  // namespace
 
 HostVolumes::HostVolumes(Options options, env::BlobStore& store, const env::BlobsLoaded& records)
-    : options_(std::move(options)), store_(store), loop_({.name = "host-volumes"}) {
+    : options_(std::move(options)),
+      closed_dir_(closed_volumes_directory(options_.volumes_dir, options_.is_named)),
+      store_(store),
+      loop_({.name = "host-volumes"}) {
     for (const env::BlobRecord& record : records.records) {
         if (!record.key.starts_with(kPrefix)) {
             continue;
@@ -142,6 +158,15 @@ std::optional<model::HostVolume> HostVolumes::find(const std::string& id) const 
     const std::scoped_lock lock(mutex_);
     const auto at = volumes_.find(id);
     return at == volumes_.end() ? std::nullopt : std::optional(at->second);
+}
+
+std::string HostVolumes::directory_of(const std::string& id) const {
+    for (const char* parent : {"/", "/private/"}) {
+        if (std::string path = options_.volumes_dir + parent + id; io::exists(path)) {
+            return path;
+        }
+    }
+    return closed_dir_ + "/" + id;
 }
 
 Result<void> HostVolumes::check_name_is_free(const model::HostVolume& volume) const {
@@ -263,9 +288,9 @@ Result<protocol::VolumeAnswer> HostVolumes::run_create(const model::HostVolume& 
         return fail(ErrorCode::InvalidArgument, "invalid volume ID \"{}\"", v.id);
     }
     NL_TRY_VOID(check_name_is_free(v));
-    NL_TRY_VOID(io::make_directories(options_.volumes_dir, 0711));
+    NL_TRY_VOID(io::make_directories(closed_dir_, 0700));
     if (v.plugin_id == "mkdir") {
-        const std::string path = options_.volumes_dir + "/" + v.id;
+        const std::string path = directory_of(v.id);
         unsigned mode = 0700;
         if (const auto at = v.parameters.find("mode"); at != v.parameters.end()) {
             const std::string& text = at->second;
@@ -342,7 +367,7 @@ Result<void> HostVolumes::run_remove(const model::HostVolume& asked) {
         return {};
     }
     if (v.plugin_id == "mkdir") {
-        const std::string path = options_.volumes_dir + "/" + v.id;
+        const std::string path = directory_of(v.id);
         if (!is_volume_id(v.id)) {
             return fail(ErrorCode::InvalidArgument, "invalid volume ID \"{}\"", v.id);
         }

@@ -27,6 +27,8 @@ public:
     struct Options {
         /// Where mkdir makes them: <data_dir>/host_volumes.
         std::string volumes_dir;
+        /// The configuration names that directory.
+        bool is_named{};
         std::string plugin_dir;
         Uuid node_id;
         std::string node_pool;
@@ -77,6 +79,8 @@ private:
     Result<void> drop(const std::string& id);
     std::optional<model::HostVolume> find(const std::string& id) const;
     Result<void> check_name_is_free(const model::HostVolume& volume) const;
+    /// Returns the directory of a volume that the mkdir plugin creates.
+    std::string directory_of(const std::string& id) const;
 
     // host_volume_moves.cc
     Result<protocol::VolumeReply> run_step(protocol::VolumeCall& call);
@@ -91,6 +95,8 @@ private:
     std::string link_directory(const std::string& id) const;
 
     Options options_;
+    /// The parent of new volumes, which other accounts cannot enter.
+    std::string closed_dir_;
     env::BlobStore& store_;
     mutable std::mutex mutex_;
     std::map<std::string, model::HostVolume> volumes_;

@@ -11,7 +11,7 @@ import pytest
 from compose_site import application_layer, compose_program, docker_site
 from deploy_support import commit, edit, git, write
 from driver_support import Image, ImageRegistry
-from harness import BINARY, earlier_release, until
+from harness import earlier_release, until
 from private_network import Place, long_test
 
 OLD = earlier_release("6f2c3d3")
@@ -235,10 +235,7 @@ def test_a_running_project_moves_to_two_machines_and_is_updated_under_requests(t
         shop = write(tmp_path / "shop", {"compose.yaml": SHOP, ".env": "TAG=1\nPASSWORD=hunter2\n", ".gitignore": ".env\n"})
         home.compose(shop, "up", "-d")
         until("the site under Compose", lambda: visit("10.9.0.1:8080") == "1 1")
-        permission, stop = advice_of(home.deploy(shop, "-host", "shop.test", code=1))
-        home.run(BINARY, *permission.split()[1:])
-        (node,) = (one["ID"] for one in site.server.api("/v1/nodes") if one["Name"] == "a")
-        until("the setting to apply", lambda: "driver.docker.volumes.enabled" in site.server.get(f"/v1/node/{node}")["Attributes"])
+        (stop,) = advice_of(home.deploy(shop, "-host", "shop.test", code=1))
         assert stop == "docker compose -p shop down"
         home.compose(tmp_path, *stop.split()[2:])
         home.deploy(shop)

@@ -9,9 +9,10 @@ import subprocess
 import tempfile
 
 import pytest
-from driver_support import (Image, ImageRegistry, beside, contract, ends_while_the_agent_is_away, finished, job, kill_process, nothing_left, output,
+from driver_support import (Image, ImageRegistry, beside, contract, ends_while_the_agent_is_away, finished, job, nothing_left, output,
                             purge, refusal, restart, run, running, start_agent, stop, wait_driver, wait_output)
-from harness import DEADLINE, ROOT, Cluster, until
+from engines import Containerd
+from harness import ROOT, Cluster, until
 
 IMAGE = "docker.io/nomad-lite-test/busybox:1"
 DRIVER = "containerd-driver"
@@ -22,42 +23,6 @@ pytestmark = [
     pytest.mark.skipif(not shutil.which("containerd"), reason="containerd is not installed"),
     pytest.mark.skipif(not shutil.which("busybox"), reason="busybox-static is not installed"),
 ]
-
-
-class Containerd:
-    def __init__(self, folder):
-        self.folder = folder
-        self.socket = folder + "/containerd.sock"
-        with open(folder + "/config.toml", "w", encoding="utf-8") as f:
-            f.write(f'version = 2\nroot = "{folder}/root"\nstate = "{folder}/state"\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\n'
-                    f'[grpc]\n  address = "{self.socket}"\n')
-        self.start()
-
-    def start(self):
-        with open(self.folder + "/containerd.log", "ab") as log:
-            self.process = subprocess.Popen(["containerd", "--config", self.folder + "/config.toml"], stdout=log, stderr=log, stdin=subprocess.DEVNULL)
-
-        def answers():
-            if self.process.poll() is not None:
-                with open(self.folder + "/containerd.log", encoding="utf-8", errors="replace") as f:
-                    raise AssertionError(f"containerd ended with {self.process.returncode}:\n{f.read()[-2000:]}")
-            return self.ctr("version", check=False).returncode == 0
-        until("containerd to answer", answers, 60)
-
-    def ctr(self, *words, check=True):
-        done = subprocess.run(["ctr", "-a", self.socket, "-n", "nomad", *words], capture_output=True, text=True, check=False, timeout=DEADLINE)
-        assert done.returncode == 0 or not check, (words, done.stderr)
-        return done
-
-    def names(self, what):
-        return self.ctr(what, "ls", "-q").stdout.split()
-
-    def stop(self):
-        for name in self.names("containers"):
-            self.ctr("tasks", "kill", "-s", "9", name, check=False)
-            self.ctr("tasks", "rm", "-f", name, check=False)
-            self.ctr("containers", "rm", name, check=False)
-        kill_process(self.process)
 
 
 @pytest.fixture(scope="module")

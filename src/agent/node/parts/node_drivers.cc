@@ -19,6 +19,8 @@ Result<void> NodeDrivers::open(drivers::NetworkManager::OnDone on_network) {
         .chroot_env = c.chroot_env,
         .parent_cgroup = c.cgroup_parent.value_or(drivers::kDefaultCgroupParent),
         .host_env = host_environment(),
+        .shared_env = shared_host_environment(c.options, setup_->options.strict),
+        .config_paths = setup_->options.config_paths,
         .egress_deny_ports =
             artifact_options({}, setup_->options.http_address, false).egress_deny_ports,
         .dev = setup_->options.dev,

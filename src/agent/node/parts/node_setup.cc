@@ -182,7 +182,8 @@ client::NodeOptions node_options(const NodeSetup& setup, const env::BlobsLoaded&
     node.runner.rebooted = setup.rebooted;
     node.runner.crashing_allocs = ids_that_keep_crashing(WorkKind::Allocation);
     node.runner.vault = setup.options.vault;
-    node.runner.host_env = task_host_environment(c.options, setup.options.strict);
+    node.runner.host_env = task_host_environment(c.options);
+    node.runner.shared_env = shared_host_environment(c.options, setup.options.strict);
     node.runner.zones = io::system_time_zones();
     node.runner.local_zone = io::local_time_zone();
     return node;

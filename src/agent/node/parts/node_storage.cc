@@ -63,7 +63,7 @@ drivers::ArtifactOptions NodeStorage::fetcher_options() {
     const ClientConfig& c = setup_->options.config;
     drivers::ArtifactOptions artifacts =
         artifact_options(c.artifact, setup_->options.http_address, setup_->options.dev);
-    if (!setup_->options.strict) {
+    if (shares_node_credentials(c.options)) {
         const auto denied = c.options.find("fingerprint.denylist");
         drivers::add_node_logins(
             artifacts, host_environment(), denied == c.options.end() ? "" : denied->second
@@ -156,6 +156,7 @@ void NodeStorage::open_volumes(
     volumes_ = std::make_unique<drivers::HostVolumes>(
         drivers::HostVolumes::Options{
             .volumes_dir = c.host_volumes_dir.value_or(setup_->options.data_dir + "/host_volumes"),
+            .is_named = c.host_volumes_dir.has_value(),
             .plugin_dir = c.host_volume_plugin_dir.value_or(
                 setup_->options.data_dir + "/host_volume_plugins"
             ),

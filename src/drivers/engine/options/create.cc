@@ -6,6 +6,7 @@
 #include "drivers/engine/options/mounts.h"
 #include "drivers/engine/options/privileges.h"
 #include "drivers/engine/options/task_config.h"
+#include "drivers/oci/allowed_devices.h"
 #include "drivers/oci/capabilities.h"
 #include "io/files.h"
 #include "model/task_input.h"
@@ -131,7 +132,9 @@ Result<Value> security_options(const std::vector<std::string>& written) {
     return Value(std::move(out));
 }
 
-Result<Value::List> devices_of(const client::TaskSpec& task, const ContainerConfig& c) {
+Result<Value::List> devices_of(
+    const EnginePolicy& policy, const client::TaskSpec& task, const ContainerConfig& c
+) {
     Value::List out;
     const auto add = [&](const std::string& from, const std::string& to, const std::string& may) {
         out.push_back(Value::Map{
@@ -148,7 +151,13 @@ Result<Value::List> devices_of(const client::TaskSpec& task, const ContainerConf
                 device.cgroup_permissions
             );
         }
-        add(device.host_path, device.container_path, device.cgroup_permissions);
+        // The engine gets the path that was checked, because a task can redirect its own links.
+        std::string real = device.host_path;
+        if (!policy.allow_privileged) {
+            NL_TRY(real, allowed_device(device.host_path, policy.allow_devices));
+        }
+        const std::string& inside = device.container_path;
+        add(real, inside.empty() ? device.host_path : inside, device.cgroup_permissions);
     }
     for (const client::TaskDevice& device : task.devices) {
         add(device.host_path, device.task_path, device.permissions);
@@ -439,7 +448,7 @@ Result<ContainerPlan> plan_container(
     if (c.init) {
         host["Init"] = true;
     }
-    NL_TRY(Value::List devices, devices_of(task, c));
+    NL_TRY(Value::List devices, devices_of(policy, task, c));
     host["Devices"] = std::move(devices);
 
     StringMap env = task.env;

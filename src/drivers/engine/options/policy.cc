@@ -70,7 +70,7 @@ struct EnginePlugin {
     std::optional<std::vector<std::string>> allow_caps;
     std::optional<std::vector<std::string>> allow_runtimes;
     std::optional<std::vector<std::string>> allow_devices;
-    std::optional<std::vector<std::string>> allow_security_opts;
+    std::vector<std::string> allow_security_opts;
     std::vector<std::string> extra_labels;
     Box<GcBlock> gc;
     Box<VolumesBlock> volumes;
@@ -204,20 +204,16 @@ Result<void> take_endpoint(const EnginePlugin& plugin, EnginePolicy& out) {
 }
 
 void take_rights(const EnginePlugin& plugin, const PolicyDefaults& defaults, EnginePolicy& out) {
-    const bool open = defaults.of_podman_plugin && !defaults.strict;
-    const std::vector<std::string> none;
-    const auto any_unless_strict = [&](const std::optional<std::vector<std::string>>& written) {
-        return defaults.strict && !written ? none : written;
-    };
-    out.allow_privileged = plugin.allow_privileged.value_or(open);
+    out.allow_privileged = plugin.allow_privileged.value_or(false);
     out.allow_host_network = plugin.allow_host_network.value_or(!defaults.strict);
-    out.allow_devices = any_unless_strict(plugin.allow_devices);
-    out.allow_security_opts = any_unless_strict(plugin.allow_security_opts);
-    out.allow_caps =
-        plugin.allow_caps.value_or(open ? std::vector<std::string>{"all"} : default_capabilities());
-    out.volumes_enabled = open;
+    out.allow_devices = plugin.allow_devices;
+    if (defaults.strict && !out.allow_devices) {
+        out.allow_devices.emplace();
+    }
+    out.allow_security_opts = plugin.allow_security_opts;
+    out.allow_caps = plugin.allow_caps.value_or(default_capabilities());
     if (plugin.volumes) {
-        out.volumes_enabled = plugin.volumes->enabled.value_or(open);
+        out.volumes_enabled = plugin.volumes->enabled.value_or(false);
         out.selinux_label = plugin.volumes->selinuxlabel;
     }
     if (plugin.allowed_modes) {

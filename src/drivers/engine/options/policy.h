@@ -27,12 +27,10 @@ struct AllowedModes {
     std::vector<std::string> uts;
 };
 
-/// Where a plugin's block comes from: it decides what holds where the owner wrote nothing.
 struct PolicyDefaults {
     /// `hardening = "strict"`.
     bool strict{};
-    /// The block has the name of podman's own plugin for Nomad: its defaults hold, which allow
-    /// privileged containers and host paths.
+    /// The block has the name of podman's own plugin for Nomad, which errors then use.
     bool of_podman_plugin{};
 };
 
@@ -55,10 +53,10 @@ struct EnginePolicy {
     AllowedModes allowed_modes;
     std::vector<std::string> allow_caps;
     std::vector<std::string> allow_runtimes{"runc", "nvidia"};
-    /// Device paths of the node that jobs may name; any, if the owner names none.
+    /// Device paths of the node that jobs may name; the common ones, if the owner names none.
     std::optional<std::vector<std::string>> allow_devices;
-    /// security_opt beyond no-new-privileges; any, if the owner names none.
-    std::optional<std::vector<std::string>> allow_security_opts;
+    /// Values of security_opt that jobs may use although they can weaken the confinement.
+    std::vector<std::string> allow_security_opts;
     bool volumes_enabled{};
     std::string selinux_label;
     /// Detected rather than configured.

@@ -4,7 +4,6 @@
 #include "drivers/oci/capabilities.h"
 
 #include <algorithm>
-#include <filesystem>
 
 namespace nl::drivers {
 namespace {
@@ -71,17 +70,27 @@ Result<void> check_network(const EnginePolicy& policy, const ContainerConfig& c)
 
 Result<void> check_security_options(const EnginePolicy& policy, const ContainerConfig& c) {
     for (const std::string& option : c.security_opt) {
-        const bool tightens = option == "no-new-privileges" || option == "no-new-privileges:true" ||
-                              option == "no-new-privileges=true";
-        if (!tightens && policy.allow_security_opts &&
-            !holds(*policy.allow_security_opts, option)) {
-            return refused("security_opt \"{}\" is not in the node's allow_security_opts", option);
+        if (weakens_confinement(option) && !holds(policy.allow_security_opts, option)) {
+            return refused(
+                "security_opt \"{}\" is not in the node's allow_security_opts: to allow it, list "
+                "it "
+                "there, in the driver's plugin block",
+                option
+            );
         }
     }
     return {};
 }
 
 }  // namespace
+
+bool weakens_confinement(std::string_view security_opt) {
+    const std::size_t split = std::min(security_opt.find_first_of("=:"), security_opt.size());
+    const std::string_view name = security_opt.substr(0, split);
+    const std::string_view value = security_opt.substr(std::min(split + 1, security_opt.size()));
+    return name != "no-new-privileges" && name != "mask" &&
+           (name != "apparmor" || value != "docker-default");
+}
 
 Result<void> check_privileges(const EnginePolicy& policy, const ContainerConfig& c) {
     if (!c.runtime.empty() && !holds(policy.allow_runtimes, c.runtime)) {
@@ -104,12 +113,6 @@ Result<void> check_privileges(const EnginePolicy& policy, const ContainerConfig&
     NL_TRY_VOID(check_network(policy, c));
     if (policy.strict && is_external_namespace(c.cgroupns)) {
         return refused("cgroupns = \"{}\" is not allowed on this node", c.cgroupns);
-    }
-    for (const DeviceBlock& device : c.devices) {
-        const std::string real = std::filesystem::weakly_canonical(device.host_path).string();
-        if (policy.allow_devices && !holds(*policy.allow_devices, real)) {
-            return refused("device {} is not in the node's allow_devices", device.host_path);
-        }
     }
     return check_security_options(policy, c);
 }
