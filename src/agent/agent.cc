@@ -141,7 +141,7 @@ Result<void> Agent::begin() {
             const std::string& folder = data_dir_.empty() ? temporary_dir_ : data_dir_;
             node = {client_->node_id(), client_->node_secret(), folder + "/consul-services"};
         }
-        NL_TRY_VOID(consul_->open(c, options_.http_tls, {name_, host_name()}, node));
+        NL_TRY_VOID(consul_->open(c, options_.http_tls, {name_, host_name()}, node, options_.mode->owners(c, options_.dev)));
     }
     begin_discovery();
     watch_certificates(options_.rpc_tls, options_.http_tls);
@@ -400,6 +400,7 @@ Result<ServerOptions> Agent::server_options() {
     o.datacenter = c.datacenter.value_or("dc1");
     o.data_dir = data_dir_;
     o.tls = options_.rpc_tls;
+    o.owners = options_.mode->owners(c, options_.dev);
     o.on_fatal = options_.on_fatal;
     o.on_members = [this](std::vector<std::string> addresses) {
         housekeeping_->must_post([this, a = std::move(addresses)]() mutable {
@@ -477,7 +478,7 @@ void Agent::reload_replication(const Config& config) {
 }
 
 Result<void> Agent::begin_http() {
-    http_ = std::make_unique<HttpListeners>(*pump_, audit_);
+    http_ = std::make_unique<HttpListeners>(*pump_, audit_, options_.mode->owners(options_.config, options_.dev));
     std::vector<std::string> addresses = options_.mode->http_listen(addresses_);
     if (addresses.empty()) {
         return {};
@@ -493,6 +494,7 @@ Result<void> Agent::begin_http() {
 Result<void> Agent::begin_client() {
     const Config& c = options_.config;
     ClientHost::Options o;
+    o.config_paths = options_.config_paths;
     o.dev = options_.dev;
     o.strict = strict_hardening(c);
     o.tries_settings = options_.settings && options_.settings->is_trying();
@@ -508,6 +510,10 @@ Result<void> Agent::begin_client() {
     o.http_address = http_advertised_;
     o.version = kNomadVersion;
     o.config = *c.client;
+    o.agent_config = c;
+    if (!options_.mode->owners(c, options_.dev)) {
+        o.agent_config.acl.ensure().enabled = o.acl;
+    }
     o.config.dns = dns_block_with_consul(c);
     o.consul_attributes = consul_attributes(c, name_);
     o.plugins = c.plugin;

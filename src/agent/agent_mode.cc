@@ -55,6 +55,10 @@ class StandardAgentMode final : public AgentMode {
 public:
     bool requires_data_dir() const override { return true; }
 
+    std::optional<OwnerRule> owners(const Config& config, bool dev) const override {
+        return owner_rule(config, dev);
+    }
+
     Result<Addresses> addresses(const Config& config, const HostInterfaces& host) const override {
         return resolve_addresses(config, host);
     }

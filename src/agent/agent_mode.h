@@ -28,6 +28,8 @@ public:
 
     /// Returns whether `data_dir` must be set when -dev is not used.
     virtual bool requires_data_dir() const = 0;
+    /// Returns the accounts to which the agent is limited, or nothing if it is not.
+    virtual std::optional<OwnerRule> owners(const Config& config, bool dev) const = 0;
     /// Resolves the agent's addresses. Errors: InvalidArgument.
     virtual Result<Addresses> addresses(const Config& config, const HostInterfaces& host) const = 0;
     /// Sets the server's addresses and how it forms a cluster. Errors: InvalidArgument.

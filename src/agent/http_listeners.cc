@@ -58,6 +58,9 @@ Result<void> HttpListeners::open(
     for (const auto& [name, value] : c.http_api_response_headers) {
         o.response_headers.push_back({name, value});
     }
+    if (owners_) {
+        o.is_known_client = std::bind_front(&OwnerRule::serves, *owners_);
+    }
     HttpGuard guard;
     guard.loopback_only = std::ranges::all_of(o.addresses, [](const std::string& address) {
         return address.starts_with("127.") || address.starts_with("localhost:") ||
@@ -169,7 +172,12 @@ Result<void> HttpListeners::open_task_api(const std::string& path) {
         io::http::HttpServer::start(
             std::move(o),
             [this](api::Request request, std::shared_ptr<io::http::Responder> responder) {
-                request.headers.push_back({std::string(api::kTaskApiHeader), "1"});
+                // The first header of a name counts, so the task cannot send its own.
+                request.headers.insert(
+                    request.headers.begin(),
+                    {std::string(api::kTaskApiHeader),
+                     std::string(owners_ ? api::kTaskApiIdentityOnly : "1")}
+                );
                 std::shared_ptr<ResponseSink> reply;
                 if (is_consul_key_or_session(request.path)) {
                     reply = std::make_shared<ConsulSink>(

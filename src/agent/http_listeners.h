@@ -4,6 +4,7 @@
 
 #include "agent/audit/audit_middleware.h"
 #include "agent/config/config.h"
+#include "agent/config/owner_rule.h"
 #include "agent/http/api_pump.h"
 #include "agent/http/http_guard.h"
 #include "agent/metrics/telemetry.h"
@@ -25,8 +26,10 @@ class HttpListeners {
 public:
     /// Creates the HTTP listeners without opening them. The dispatcher must outlive this object.
     /// `audit` is null if auditing is disabled.
-    HttpListeners(ApiPump& pump, std::shared_ptr<AuditMiddleware> audit)
-        : pump_(pump), audit_(std::move(audit)) {}
+    HttpListeners(
+        ApiPump& pump, std::shared_ptr<AuditMiddleware> audit, std::optional<OwnerRule> owners
+    )
+        : pump_(pump), audit_(std::move(audit)), owners_(std::move(owners)) {}
 
     /// Opens the main listeners. `names` are host names accepted in addition to IP addresses and
     /// "localhost". Errors: those of io::http::HttpServer::start.
@@ -62,6 +65,7 @@ private:
 
     ApiPump& pump_;
     std::shared_ptr<AuditMiddleware> audit_;
+    std::optional<OwnerRule> owners_;
     std::atomic<std::uint64_t> requests_with_token_{0};
     std::atomic<std::uint64_t> requests_without_token_{0};
     std::shared_ptr<RegistryFrontend> registry_;

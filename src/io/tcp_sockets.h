@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -41,5 +42,11 @@ std::vector<TcpSocket> parse_tcp_sockets(std::string_view table);
 /// Returns the sockets in the network namespace of a process, such as "/proc/self". The kernel may
 /// omit one while others are being closed.
 Result<std::vector<TcpSocket>> read_tcp_sockets(const std::string& process);
+
+/// Returns the account that owns the other end of an accepted TCP or Unix socket. Returns nothing
+/// if that end is closed, or is in another network namespace or on another machine.
+std::optional<std::uint32_t> peer_account(int socket);
+/// Returns the other end of a TCP connection as "ip:port", or "" if it is closed.
+std::string socket_peer(int socket);
 
 }  // namespace nl::io

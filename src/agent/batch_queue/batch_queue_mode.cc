@@ -11,6 +11,9 @@ public:
 
     bool requires_data_dir() const override { return false; }
 
+    // The batch queue's API has no credentials, and its flags decide who can reach it.
+    std::optional<OwnerRule> owners(const Config&, bool) const override { return std::nullopt; }
+
     Result<Addresses> addresses(const Config&, const HostInterfaces&) const override {
         Addresses resolved;
         resolved.bind = host_of(flags_.listen);

@@ -5,6 +5,7 @@
 #include "agent/config/features/image_settings.h"
 #include "agent/config/features/receiver_settings.h"
 #include "agent/config/node_introduction.h"
+#include "agent/config/owner_rule.h"
 #include "agent/config/peer_roles.h"
 #include "io/grpc/batch_queue_types.h"
 #include "io/grpc/tls_options.h"
@@ -40,6 +41,8 @@ struct ServerOptions {
     std::optional<ServerId> fixed_id;
     std::optional<raft::Membership> fixed_membership;
     std::optional<io::TlsOptions> tls;
+    /// If set, a port without TLS serves only these accounts and the cluster's members.
+    std::optional<OwnerRule> owners;
     Duration root_key_rotation_threshold = hours(720);
     /// The first key of the gossip keyring; "" for none.
     std::string gossip_key;

@@ -34,7 +34,8 @@ Result<void> ConsulListeners::open(
     const Config& config,
     const std::optional<io::http::TlsOptions>& tls,
     std::vector<std::string> names,
-    const std::optional<ConsulRegistrar::Options>& node
+    const std::optional<ConsulRegistrar::Options>& node,
+    const std::optional<OwnerRule>& owners
 ) {
     const std::lock_guard lock(mutex_);
     NL_TRY(settings_, consul_api_settings(config));
@@ -50,6 +51,9 @@ Result<void> ConsulListeners::open(
         config.limits ? config.limits->http_max_conns_per_client.value_or(0) : 0;
     http_options_.limits.connections_per_client_max =
         static_cast<std::size_t>(std::max<std::int64_t>(limit, 0));
+    if (owners) {
+        http_options_.is_known_client = std::bind_front(&OwnerRule::serves, *owners);
+    }
     guard_.loopback_only = is_local;
     guard_.names = std::move(names);
     guard_.acl_enabled = has_acls(config);
@@ -135,8 +139,12 @@ Result<void> ConsulListeners::open_http() {
                     std::move(responder), request.param("stale").has_value()
                 );
                 remove_server_headers(request);
-                if (auto refused =
-                        api::consul::translate_request(request, *pump_.backend().context().agent)) {
+                auto refused = refuse_stranger(request);
+                if (!refused) {
+                    refused =
+                        api::consul::translate_request(request, *pump_.backend().context().agent);
+                }
+                if (refused) {
                     sink->respond(std::move(*refused));
                 } else if (audit_) {
                     audit_->serve(std::move(request), std::move(sink), answer);
@@ -147,14 +155,6 @@ Result<void> ConsulListeners::open_http() {
         )
     );
     io::log_info("consul", "serving the Consul HTTP API on {}", http_->addresses().front());
-    if (!guard_.loopback_only && !guard_.acl_enabled) {
-        io::log_warn(
-            "consul",
-            "ACLs are disabled: anyone who can reach {} can read and write all keys and "
-            "register services",
-            settings_.http
-        );
-    }
     return {};
 }
 

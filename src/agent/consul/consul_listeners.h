@@ -6,6 +6,7 @@
 #include "agent/audit/audit_middleware.h"
 #include "agent/config/config.h"
 #include "agent/config/features/consul_api_settings.h"
+#include "agent/config/owner_rule.h"
 #include "agent/consul/consul_dns.h"
 #include "agent/consul/consul_registrar.h"
 #include "agent/http/api_pump.h"
@@ -36,7 +37,8 @@ public:
         const Config& config,
         const std::optional<io::http::TlsOptions>& tls,
         std::vector<std::string> names,
-        const std::optional<ConsulRegistrar::Options>& node
+        const std::optional<ConsulRegistrar::Options>& node,
+        const std::optional<OwnerRule>& owners
     );
     /// Tries the unavailable addresses again. Returns true if that has opened a listener.
     bool retry();

@@ -1,6 +1,8 @@
 #include "agent/http/http_guard.h"
 
+#include "agent/config/owner_rule.h"
 #include "base/letters.h"
+#include "io/http/server.h"
 
 #include <fmt/format.h>
 
@@ -57,7 +59,24 @@ bool carries_token(const api::Request& request) {
 
 }  // namespace
 
+std::optional<api::Response> refuse_stranger(const api::Request& request) {
+    if (!request.header(io::http::kStrangerHeader)) {
+        return {};
+    }
+    const std::string& path = request.path;
+    const bool is_probe = path == "/v1/agent/health" || path == "/v1/status/leader" ||
+                          path == "/v1/status/peers" || path == "/.well-known/jwks.json" ||
+                          path == "/.well-known/openid-configuration";
+    if (is_probe && (request.method == "GET" || request.method == "HEAD")) {
+        return {};
+    }
+    return text(403, stranger_error().message);
+}
+
 std::optional<api::Response> refuse_foreign(const api::Request& request, const HttpGuard& guard) {
+    if (auto refused = refuse_stranger(request)) {
+        return refused;
+    }
     if (request.peer.empty()) {
         // A unix socket: no browser reaches it.
         return {};

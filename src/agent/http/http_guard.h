@@ -20,7 +20,12 @@ struct HttpGuard {
     bool acl_enabled{false};
 };
 
-/// The answer to a request that is refused: 421 for a foreign Host, 403 for a foreign Origin.
+/// Returns 403 for a client that the owner rule does not serve (agent/config/owner_rule.h), unless
+/// it only probes the agent's health or reads its public keys.
+std::optional<api::Response> refuse_stranger(const api::Request& request);
+
+/// The answer to a request that is refused: 421 for a foreign Host, 403 for a foreign Origin or a
+/// stranger.
 std::optional<api::Response> refuse_foreign(const api::Request& request, const HttpGuard& guard);
 
 /// Adds what keeps a browser from storing, guessing types, framing and running what it gets.

@@ -17,6 +17,9 @@
 
 namespace nl::agent {
 
+/// Strips the port and any IPv4-mapped prefix.
+std::string plain_ip(const std::string& address);
+
 /// Returns the digest that proves the sender has the key, or "" without a key.
 Bytes join_proof(const std::string& key, const std::string& method, const Bytes& request);
 
@@ -47,6 +50,7 @@ public:
         const Bytes& challenge,
         const Result<Bytes>& response
     );
+    bool is_this_machine(const std::string& peer) const;
     /// Returns true if the peer's address is allowed, without DNS lookups.
     bool knows(const std::string& peer, const raft::Membership& members) const;
     /// Checks the peer's address with DNS lookups, which may take seconds. Errors:

@@ -63,6 +63,16 @@ Result<int> RpcListener::listen() {
     handlers.admit_messages = [this](const std::vector<std::string>& names) {
         return check_role(policy_, PeerRole::Server, names);
     };
+    if (parts_.options.owners && !parts_.options.tls) {
+        members_.emplace(*parts_.options.owners, parts_.admission.guard(), parts_.consensus);
+        handlers.admit_socket = std::bind_front(&MemberAddresses::accepts, &*members_);
+        handlers.on_sender = [this](ServerId from, const std::string& peer) {
+            if (parts_.consensus.is_running() &&
+                parts_.consensus.replica().membership().find(from) != nullptr) {
+                members_->add(peer);
+            }
+        };
+    }
     handlers.on_call = std::bind_front(&RpcListener::on_call, this);
     handlers.on_session = std::bind_front(&RpcListener::on_session, this);
     handlers.batch_queue = parts_.options.batch_queue;
@@ -83,6 +93,9 @@ void RpcListener::stop() {
 void RpcListener::on_call(io::InboundCall call, const Responder& responder) {
     if (const auto valid = check_certificate(parts_.consensus, call.names); !valid) {
         responder->finish(valid);
+    } else if (members_ && !call.method.starts_with(Founding::kPrefix) &&
+               !members_->contains(call.peer)) {
+        responder->finish(std::unexpected(stranger_error()));
     } else if (call.method == kApiMethod) {
         handle_forwarded_request(call, responder);
     } else if (call.method == kControlMethod) {
@@ -237,6 +250,25 @@ Result<void> RpcListener::admit_node(
     return check_introduction(parts_.options.introduction, state, node, token, io::wall_now());
 }
 
+Result<void> RpcListener::admit_node_address(
+    const model::Node& node, const std::string& token, const std::string& peer
+) {
+    const state::Snapshot state = parts_.consensus.snapshot();
+    if (!members_ || members_->contains(peer)) {
+        return {};
+    }
+    const model::Node* known = state.node(node.id);
+    const Introduction strict{Enforcement::Strict, parts_.options.introduction.region};
+    if (known != nullptr
+            ? known->secret_id == node.secret_id
+            : !token.empty() && check_introduction(strict, state, node, token, io::wall_now())) {
+        members_->add(peer);
+        return {};
+    }
+    // A follower may not know a new member yet, and sends every node to the leader anyway.
+    return parts_.consensus.leader().self ? std::unexpected(stranger_error()) : Result<void>();
+}
+
 io::SessionHandlers RpcListener::on_session(std::shared_ptr<io::ServerSession> session) {
     if (const auto admitted = check_role(policy_, PeerRole::Node, session->names()); !admitted) {
         session->close(std::unexpected(admitted.error()));
@@ -253,9 +285,11 @@ io::SessionHandlers RpcListener::on_session(std::shared_ptr<io::ServerSession> s
         return {};
     }
     const std::vector<std::string> names = session->names();
+    const std::string peer = session->peer();
     return parts_.leading.duties().nodes().open(
         std::move(session),
-        [this, names](const model::Node& node, const std::string& token) {
+        [this, names, peer](const model::Node& node, const std::string& token) -> Result<void> {
+            NL_TRY_VOID(admit_node_address(node, token, peer));
             return parts_.consensus.leader().self ? admit_node(node, token, names) : Result<void>();
         }
     );

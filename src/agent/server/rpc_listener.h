@@ -11,10 +11,12 @@
 #include "agent/peers/join_admission.h"
 #include "agent/regions/region_links.h"
 #include "agent/scheduling/scheduler_service.h"
+#include "agent/server/member_addresses.h"
 #include "io/grpc/grpc_server.h"
 
 #include <atomic>
 #include <memory>
+#include <optional>
 
 namespace nl::agent {
 
@@ -60,7 +62,14 @@ private:
         const std::vector<std::string>& certificate_names
     ) const;
 
+    /// Checks a node's address under the owner rule, and records it. Errors: PermissionDenied.
+    Result<void> admit_node_address(
+        const model::Node& node, const std::string& token, const std::string& peer
+    );
+
     Parts parts_;
+    /// Empty if the port serves everyone who passes its other checks.
+    std::optional<MemberAddresses> members_;
     const PeerPolicy policy_;
     std::atomic<ApiPump*> pump_{nullptr};
     std::unique_ptr<io::GrpcServer> grpc_;

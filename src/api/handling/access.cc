@@ -483,7 +483,21 @@ Result<Admission> admit(
                                       : Error{ErrorCode::PermissionDenied, "Forbidden"}
         );
     }
-    if (!context.agent->acl_enabled || (context.vouched && route.where == Where::Local)) {
+    const bool is_vouched = context.vouched && route.where == Where::Local;
+    if (!is_vouched && !context.agent->acl_enabled && context.state &&
+        request.header(kTaskApiHeader) == kTaskApiIdentityOnly) {
+        NL_TRY(auto task, workload_caller(token_of(request), context));
+        if (route.rule != "anon" && check_rule(route.rule, request, path, context, *task) != AccessDecision::Yes) {
+            return fail(
+                ErrorCode::PermissionDenied,
+                "{}. A task may do only what its identity allows. {}",
+                kPermissionDenied,
+                kAccessControlChoice
+            );
+        }
+        return Admission{std::move(task)};
+    }
+    if (!context.agent->acl_enabled || is_vouched) {
         return Admission{everyone()};
     }
     if (route.rule == "anon") {
@@ -522,7 +536,7 @@ Outcome handle_admitted(
 ) {
     NL_TRY(const auto& admission, admit(request, route, path, context));
     context.caller = admission.caller;
-    if (!context.agent->acl_enabled) {
+    if (!context.agent->acl_enabled && admission.caller->everyone) {
         return route.handler(request, path, context);
     }
     if (admission.hidden) {

@@ -25,7 +25,6 @@ constexpr std::size_t kForwardedConnectionsMax = 128;
 /// How long a new connection waits for a task that is restarting.
 constexpr Duration kForwardTargetTimeout = seconds(20);
 constexpr Duration kForwardRetryInterval = milliseconds(500);
-constexpr int kSocketTableReadsMax = 3;
 
 struct ForwardedPort {
     /// 0 selects any free port.
@@ -77,24 +76,6 @@ Result<void> listen_on_loopback(ForwardedPort& port) {
     }
     port.local = ntohs(address.sin_port);
     return {};
-}
-
-/// Returns the user who owns the other end of a connection on this machine, if it is still open.
-std::optional<std::uint32_t> connecting_user(
-    const sockaddr_in& peer, std::uint16_t listening_port
-) {
-    io::TcpEndpoint from{io::kAnyIpv4, ntohs(peer.sin_port)};
-    std::memcpy(&from.address.at(io::kIpv4Offset), &peer.sin_addr, sizeof peer.sin_addr);
-    const io::TcpEndpoint to{io::kLoopbackIpv4, listening_port};
-    for (int attempt = 0; attempt < kSocketTableReadsMax; ++attempt) {
-        for (const io::TcpSocket& one :
-             io::read_tcp_sockets("/proc/self").value_or(std::vector<io::TcpSocket>())) {
-            if (one.local == from && one.remote == to && one.inode != 0) {
-                return one.uid;
-            }
-        }
-    }
-    return std::nullopt;
 }
 
 /// Makes closing the socket reset the connection, so that its peer cannot take a failure for the
@@ -160,16 +141,12 @@ private:
         if (connections_.size() >= kForwardedConnectionsMax) {
             return false;
         }
-        sockaddr_in peer{};
-        socklen_t size = sizeof peer;
-        io::UniqueFd socket(
-            ::accept4(port.listener.get(), reinterpret_cast<sockaddr*>(&peer), &size, SOCK_CLOEXEC)
-        );
+        io::UniqueFd socket(::accept4(port.listener.get(), nullptr, nullptr, SOCK_CLOEXEC));
         if (!socket) {
             return errno == EAGAIN || errno == ECONNABORTED;
         }
         reset_on_close(socket, true);
-        if (context_.on("any-user") || is_own_connection(peer, port)) {
+        if (context_.on("any-user") || is_own_connection(socket.get())) {
             const int on = 1;
             ::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
             connections_.push_back(std::async(
@@ -180,8 +157,8 @@ private:
         return true;
     }
 
-    bool is_own_connection(const sockaddr_in& peer, const ForwardedPort& port) {
-        const auto user = connecting_user(peer, port.local);
+    bool is_own_connection(int socket) {
+        const auto user = io::peer_account(socket);
         if (!user) {
             warn("Refused a connection whose user is unknown, because it was already closed.");
             return false;

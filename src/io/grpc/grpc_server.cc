@@ -558,7 +558,9 @@ public:
         port_->accept(
             {.on_peer =
                  [this](int fd, peer::Purpose purpose) {
-                     if (!peers_) {
+                     if (handlers_.admit_socket && !handlers_.admit_socket(fd, false)) {
+                         ::close(fd);
+                     } else if (!peers_) {
                          // gRPC tells the caller, by closing, that it is to speak gRPC.
                          give_to_grpc(fd);
                      } else if (purpose == peer::Purpose::Session) {
@@ -593,7 +595,7 @@ public:
 
 private:
     void give_to_grpc(int fd) {
-        if (!check_node_capacity(fd)) {
+        if (!check_node_capacity(fd) || (handlers_.admit_socket && !handlers_.admit_socket(fd, true))) {
             ::close(fd);
             return;
         }

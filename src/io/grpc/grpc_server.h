@@ -94,6 +94,10 @@ struct GrpcHandlers {
     /// Whether a caller with these names of its certificate may send such messages; absent: all
     /// may.
     std::function<Result<void>(const std::vector<std::string>& names)> admit_messages{};
+    /// Whether a new connection may stay, before anything is read from it; absent: all may.
+    std::function<bool(int socket, bool is_grpc)> admit_socket{};
+    /// A connection for messages has opened, from this "ip:port".
+    std::function<void(ServerId from, const std::string& peer)> on_sender{};
     std::function<void(InboundCall call, std::shared_ptr<Responder> responder)> on_call;
     std::function<SessionHandlers(std::shared_ptr<ServerSession> session)> on_session;
     /// Answers the batch queue's SchedulerService and InternalService; outlives the server.

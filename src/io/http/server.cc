@@ -125,6 +125,8 @@ private:
         std::string client;
         std::string peer;
         std::unique_ptr<ByteStream> stream;
+        const auto& is_known = core->options.is_known_client;
+        const bool is_stranger = is_known && !is_known(socket.native_handle());
         if constexpr (std::is_same_v<Protocol, Tcp>) {
             ErrorCodeAsio ec;
             auto endpoint = socket.remote_endpoint(ec);
@@ -153,6 +155,7 @@ private:
         }
         auto connection =
             std::make_shared<Connection>(core, std::move(stream), strand, client, std::move(peer));
+        connection->set_stranger(is_stranger);
         const auto admission = core->admit(connection.get(), client);
         ++core->accepted;
         if (admission != HttpServer::Core::Admission::Welcome) {

@@ -84,7 +84,11 @@ struct ServerOptions {
     /// If set, it names the client of each new connection to a Unix socket. The name becomes the
     /// `peer` of its requests, and counts as its address for the limit of connections.
     std::function<std::string(int socket)> identify_local_peer{};
+    /// If set, it checks each new connection. The requests of one that fails get kStrangerHeader.
+    std::function<bool(int socket)> is_known_client{};
 };
+
+inline constexpr std::string_view kStrangerHeader = "x-nomad-lite-stranger";
 
 struct ServerStats {
     std::uint64_t connections_open = 0;

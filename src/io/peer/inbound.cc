@@ -81,6 +81,8 @@ public:
     Caller(std::string address, std::vector<std::string> names)
         : address_(std::move(address)), names_(std::move(names)) {}
 
+    const std::string& address() const { return address_; }
+
     /// Set once, before the first frame.
     void set_connection(std::shared_ptr<Connection> connection) {
         const std::lock_guard lock(mutex_);
@@ -405,6 +407,9 @@ private:
         }
         std::function<void(PeerFrame)> on_frame;
         if (purpose == Purpose::Messages) {
+            if (shared->handlers.on_sender) {
+                shared->handlers.on_sender(ServerId(hello.from), caller->address());
+            }
             on_frame = [shared, from = ServerId(hello.from), channel = hello.channel](PeerFrame f) {
                 if (f.type == FrameType::Message &&
                     channel <= static_cast<std::uint8_t>(env::Channel::Snapshot)) {

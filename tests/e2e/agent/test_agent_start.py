@@ -61,7 +61,7 @@ SINGLE = "server {\n  enabled = true\n  bootstrap_expect = 1\n}\n"
 
 def test_an_open_api_is_used_and_warned_of():
     with Cluster() as cluster:
-        agent = configured(cluster, "open", 'addresses {\n  http = "0.0.0.0"\n}\n' + SINGLE)
+        agent = configured(cluster, "open", 'addresses {\n  http = "0.0.0.0"\n}\nacl {\n  enabled = false\n}\n' + SINGLE)
         agent.api().wait_leader()
         warning = "requires no authentication"
         until("the log's line", lambda: warning in agent.log())

@@ -137,7 +137,7 @@ def test_the_environment_and_the_arguments_arrive_unchanged(agent, tmp_path):
         nomad-lite job submit -here -wait greet words >> output
         nomad-lite job submit -here -wait -- printf '<%s>' '' '${HOME}' '{}' '${from.a.b}' >> output""")
     said = script.communicate(timeout=3 * DEADLINE)[0]
-    assert script.returncode == 0 and "local users can read" in said, said
+    assert script.returncode == 0, said
     ours, theirs = (set((tmp_path / name).read_bytes().split(b"\0")) for name in ("ours", "theirs"))
     assert b"NOMAD_SECRET=no" not in theirs and b"SSH_AUTH_SOCK=/gone" not in theirs
     assert [entry for entry in ours ^ theirs if not entry.startswith((b"NOMAD_", b"_=", b"SSH_AUTH_SOCK=", b"XDG_RUNTIME_DIR=", b"CUDA_VISIBLE_DEVICES="))] == []

@@ -196,11 +196,10 @@ private:
     }
 
     void warn() {
-        const bool acl = config_.acl && config_.acl->enabled.value_or(false);
+        const auto open = std::ranges::find_if_not(out_.http, is_loopback_host);
         const bool known = config_.tls && config_.tls->http.value_or(false) &&
                            config_.tls->verify_https_client.value_or(false);
-        const auto open = std::ranges::find_if_not(out_.http, is_loopback_host);
-        if (open != out_.http.end() && !acl && !known) {
+        if (open != out_.http.end() && config_.acl && config_.acl->enabled == false && !known) {
             out_.warnings.push_back(fmt::format(
                 "the HTTP API on {} requires no authentication: set acl.enabled or "
                 "tls.verify_https_client, or set addresses {{ http = \"127.0.0.1\" }}",

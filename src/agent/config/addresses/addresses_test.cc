@@ -134,7 +134,8 @@ TEST(Addresses, NothingWrittenIsThisMachineOnly) {
 }
 
 TEST(Addresses, EverywhereIsAdvertisedAsThePrivateAddress) {
-    const Addresses a = resolved("bind_addr = \"0.0.0.0\"\nserver { enabled = true }");
+    const Addresses a =
+        resolved("bind_addr = \"0.0.0.0\"\nacl { enabled = false }\nserver { enabled = true }");
     EXPECT_THAT(a.http, ElementsAre("0.0.0.0:4646"));
     EXPECT_EQ(a.advertise_http, "10.1.2.3:4646");
     EXPECT_EQ(a.advertise_rpc, "10.1.2.3:4647");

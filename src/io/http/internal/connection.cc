@@ -410,6 +410,9 @@ std::optional<request::Request> Connection::take_request() {
              std::string(field.value())}
         );
     }
+    if (is_stranger_) {
+        request.headers.push_back({std::string(kStrangerHeader), "1"});
+    }
     request.body = std::exchange(message.body(), {});
     request.peer = peer_;
     request.tls_common_name = common_name_;

@@ -49,6 +49,7 @@ public:
     ~Connection();
 
     /// Before anything else.
+    void set_stranger(bool is_stranger) { is_stranger_ = is_stranger; }
     void admit_as(HttpServer::Core::Admission admission) { admission_ = admission; }
     void start();
     /// Any thread: closes if the deadline of what it is doing has passed.
@@ -135,6 +136,7 @@ private:
     Strand strand_;
     std::string client_;
     std::string peer_;
+    bool is_stranger_{};
     HttpServer::Core::Admission admission_ = HttpServer::Core::Admission::Full;
     bool forgotten_ = false;
     std::string common_name_;
