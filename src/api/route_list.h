@@ -34,6 +34,7 @@
     ROWS(namespace_routes)        \
     ROWS(image_routes)            \
     ROWS(engine_query_routes)     \
+    ROWS(job_needs_routes)        \
     ROWS(node_routes)             \
     ROWS(node_usage_routes)       \
     ROWS(allocation_routes)       \

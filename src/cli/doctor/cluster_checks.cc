@@ -276,23 +276,32 @@ private:
         if (!api || !config_.data_dir) {
             return;
         }
-        const auto needs = node.is_null() ? api::JobNeeds() : needs_on_this_machine(**api, config_, *config_.data_dir, node);
+        const auto needs = node.is_null()
+                               ? api::JobNeeds()
+                               : needs_on_this_machine(**api, config_, *config_.data_dir, node);
         if (!needs) {
-            report_.skipped.push_back(fmt::format("what the registered jobs need ({})", needs.error().message));
+            report_.skipped.push_back(
+                fmt::format("what the registered jobs need ({})", needs.error().message)
+            );
         }
         std::ranges::move(
-            refusals_on_this_machine(config_, *config_.data_dir, {.needs = needs.value_or(api::JobNeeds())}),
+            refusals_on_this_machine(
+                config_, *config_.data_dir, {.needs = needs.value_or(api::JobNeeds())}
+            ),
             std::back_inserter(report_.problems)
         );
         const Value settings = (*api)->get_for_display({"cluster", "settings"});
         if (!Doc(settings)["Settings"]["docker"]["volumes"].flag()) {
             return;
         }
-        const auto all = jobs_that_may_start(**api).and_then([](const auto& jobs) { return needs_on_node(jobs, Value()); });
+        const auto all = jobs_that_may_start(**api).and_then([](const auto& jobs) {
+            return needs_on_node(jobs, Value());
+        });
         if (all && !all->kinds.contains(fmt::format("{} docker", api::need::kHostPath))) {
             report_.problems.push_back(
                 {"docker-volumes",
-                 "The setting docker.volumes lets every job mount the nodes' files, and no registered job needs it.",
+                 "The setting docker.volumes lets every job mount the nodes' files, and no "
+                 "registered job needs it.",
                  "nomad-lite cluster settings set docker.volumes=false"}
             );
         }

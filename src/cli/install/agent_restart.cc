@@ -7,8 +7,8 @@
 #include "base/strings.h"
 #include "cli/doctor/refusals.h"
 #include "cli/install/local_server.h"
-#include "cli/output/problem_view.h"
 #include "cli/install/old_releases.h"
+#include "cli/output/problem_view.h"
 #include "cli/requests/quorum.h"
 #include "cli/requests/wait.h"
 #include "drivers/processes/run_program.h"
@@ -146,7 +146,9 @@ Result<void> AgentRestart::check_defaults() const {
     const Value node = own_node();
     Result<api::JobNeeds> needs;
     if (context_->flags().given("needs")) {
-        needs = base64_decode(context_->text("needs")).and_then([](const Bytes& bytes) { return decode<api::JobNeeds>(bytes); });
+        needs = base64_decode(context_->text("needs")).and_then([](const Bytes& bytes) {
+            return decode<api::JobNeeds>(bytes);
+        });
     } else if (!node.is_null()) {
         needs = needs_on_this_machine(**api, *config_, data_dir_, node);
     }
@@ -160,7 +162,9 @@ Result<void> AgentRestart::check_defaults() const {
     const auto refusals = refusals_on_this_machine(
         *config_,
         data_dir_,
-        {.needs = needs.value_or(api::JobNeeds()), .problems = problems_of_node(node, Value(), Value()), .is_upgrade = true}
+        {.needs = needs.value_or(api::JobNeeds()),
+         .problems = problems_of_node(node, Value(), Value()),
+         .is_upgrade = true}
     );
     print_problems(context_->ui(), refusals);
     if (refusals.empty() || context_->on("force")) {

@@ -103,7 +103,8 @@ Result<std::vector<UpgradeTarget>> upgrade_targets(Api& api) {
         const std::string name = node["Name"].text();
         NL_TRY(const Value details, api.get({"node", node["ID"].text()}));
         const std::string server = Doc(details)["Meta"]["nomad_lite.server_id"].text();
-        if (const auto same = std::ranges::find(out, server, &UpgradeTarget::id); same != out.end()) {
+        if (const auto same = std::ranges::find(out, server, &UpgradeTarget::id);
+            same != out.end()) {
             same->node = details;
         } else {
             out.push_back(
@@ -211,7 +212,10 @@ Value upgrade_status(const Context& context) {
 
 /// Lets each machine list what the new defaults would refuse there, before any of them changes.
 Result<void> check_machines(
-    const Context& context, Api& api, const std::vector<UpgradeTarget>& targets, const std::vector<std::string>& words
+    const Context& context,
+    Api& api,
+    const std::vector<UpgradeTarget>& targets,
+    const std::vector<std::string>& words
 ) {
     NL_TRY(const auto jobs, jobs_that_may_start(api));
     std::vector<std::string> failed;
@@ -219,7 +223,10 @@ Result<void> check_machines(
         if (target.is_down) {
             continue;
         }
-        NL_TRY(const api::JobNeeds needs, needs_on_node(target.node.is_null() ? std::vector<model::Job>() : jobs, target.node));
+        NL_TRY(
+            const api::JobNeeds needs,
+            needs_on_node(target.node.is_null() ? RegisteredJobs() : jobs, target.node)
+        );
         std::vector<std::string> check = words;
         check.insert(check.end(), {"-check", "-needs=" + base64_encode(encode(needs))});
         context.line("Checking {}", target.name);
@@ -227,8 +234,9 @@ Result<void> check_machines(
             failed.push_back(fmt::format("{} ({})", target.name, done.error().message));
         }
     }
-    return failed.empty() ? Result<void>()
-                          : failure("nothing was changed, because the check failed on {}", join(failed, ", "));
+    return failed.empty()
+               ? Result<void>()
+               : failure("nothing was changed, because the check failed on {}", join(failed, ", "));
 }
 
 Result<void> change_machines(Context& context, bool rolls_back) {

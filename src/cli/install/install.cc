@@ -242,9 +242,8 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
                              install::has_unconfirmed_program(machine);
     if (is_outdated && !context.on("no-start")) {
         const Result<void> safe =
-            restart.check_releases()
-                .and_then([&] { return restart.check_defaults(); })
-                .and_then([&] { return restart.check_quorum(); });
+            restart.check_releases().and_then([&] { return restart.check_defaults(); }
+            ).and_then([&] { return restart.check_quorum(); });
         if (!safe && by_package) {
             // A package's script cannot take a flag, and must not fail.
             context.error(

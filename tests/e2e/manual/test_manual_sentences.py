@@ -187,6 +187,9 @@ ELSEWHERE = {
     "job submit -each-value": "tests/e2e/submitters/test_changed_inputs.py",
     "job logs ID INPUT": "tests/e2e/submitters/test_changed_inputs.py",
     "job stop ID INPUT": "tests/e2e/submitters/test_changed_inputs.py",
+    "agent -dev": "tests/e2e/access/test_owner_rule.py",
+    "install -check": "tests/e2e/access/test_owner_rule.py",
+    "install -rollback": "tests/e2e/upgrades/test_way_back.py",
 }
 
 

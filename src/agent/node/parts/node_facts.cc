@@ -3,6 +3,7 @@
 #include "agent/config/client_options.h"
 #include "agent/node/parts/health_check.h"
 #include "agent/node/parts/problem_monitor.h"
+#include "agent/node/parts/refusal_watch.h"
 #include "drivers/fingerprint/declared_devices.h"
 #include "drivers/fingerprint/slow.h"
 #include "drivers/submitter/mount_watch.h"
@@ -50,9 +51,10 @@ Result<void> NodeFingerprinter::open(const Publisher* publisher, const NodeDns& 
         monitor.checks.ports.clear();
     }
     monitor.repair_network = [this] { return drivers_->registry().network().repair(); };
-    monitor.other_problems = [this, &dns] {
+    monitor.other_problems = [this, &dns, refusals = std::make_shared<RefusalWatch>(*setup_)] {
         review_mounts();
         std::vector<model::NodeProblem> out = dns.problems();
+        std::ranges::move(refusals->problems(), std::back_inserter(out));
         if (publisher_ != nullptr) {
             std::ranges::move(publisher_->problems(), std::back_inserter(out));
         }
