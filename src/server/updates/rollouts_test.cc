@@ -3,6 +3,7 @@
 #include "model/allocation/rollout.h"
 #include "sched/reconcile/availability.h"
 #include "server/testing/cluster.h"
+#include "state/commands/deployment.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -39,6 +40,13 @@ protected:
         file.change_mode = "rollout";
         job.task_groups[0].tasks[0].templates.push_back(std::move(file));
         cluster.run_job(std::move(job));
+        if (is_deployment_failed) {
+            state::commands::DeploymentStatusSet failure;
+            failure.update.deployment_id =
+                cluster.snapshot().latest_deployment("default", "web")->id;
+            failure.update.status = model::DeploymentStatus::Failed;
+            ASSERT_TRUE(cluster.command(failure));
+        }
         cluster.advance(minutes(2));
         ASSERT_EQ(cluster.live("web").size(), 3U);
         for (const Uuid& id : cluster.live("web")) {
@@ -56,9 +64,6 @@ protected:
         report.client_description = alloc->client_description();
         report.task_states = alloc->task_states();
         report.rollout = rollout;
-        if (is_deployed_well) {
-            report.deployment_status.ensure().healthy = is_deployed_well;
-        }
         state::commands::AllocClientUpdate command;
         command.reports.push_back(std::move(report));
         ASSERT_TRUE(cluster.command(command));
@@ -98,8 +103,8 @@ protected:
     Cluster cluster;
     /// If set, overrides the reported client status.
     std::optional<model::AllocClientStatus> status;
-    /// If set, the reported deployment health.
-    std::optional<bool> is_deployed_well;
+    /// An operator fails the first deployment, which therefore does not recover.
+    bool is_deployment_failed = false;
 };
 
 TEST_F(RolloutsTest, GoesOneAfterTheOtherWhoeverLeads) {
@@ -204,11 +209,13 @@ TEST_F(RolloutsTest, WhatMayServeIsLeftWhereTooManyAreMissing) {
 }
 
 TEST_F(RolloutsTest, WhatIsMendedCountsWhateverItsDeploymentFound) {
+    cluster.fate = [](const auto&, const auto&) { return testing::FakeFate{.healthy = false}; };
+    is_deployment_failed = true;
     begin("service", 3, 1);
     const Uuid mended = cluster.live("web")[0];
-    is_deployed_well = false;
-    say(mended, {.taken = cluster.wall, .healthy = true});
-    is_deployed_well.reset();
+    for (const Uuid& id : cluster.live("web")) {
+        say(id, {.taken = cluster.wall, .healthy = true});
+    }
     const auto snapshot = cluster.snapshot();
     const auto alloc = snapshot.alloc(mended);
     ASSERT_EQ(alloc->healthy(), false);

@@ -4,7 +4,6 @@
 #include "state/commands/csi.h"
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
-#include "state/features.h"
 
 #include <gtest/gtest.h>
 
@@ -29,10 +28,6 @@ protected:
         EXPECT_TRUE(cluster_.command(commands::CsiVolumeUpsert{{volume}}));
     }
 
-    void raise_level() {
-        EXPECT_TRUE(cluster_.command(commands::ClusterMetaSet{.feature_level = state::kFeatureLevel}
-        ));
-    }
     void run_writer() {
         model::Job job = sched::testing::make_job("db", "service", 1);
         job.task_groups[0].volumes["data"] = {
@@ -50,18 +45,7 @@ protected:
     testing::Cluster cluster_;
 };
 
-TEST_F(VolumeClaimsTest, NoneIsProposedBeforeAllServersUnderstandIt) {
-    run_writer();
-    ASSERT_EQ(cluster_.live("db").size(), 1U);
-    cluster_.advance(minutes(1));
-    EXPECT_TRUE(volume().kept.claims.empty());
-    raise_level();
-    cluster_.advance(seconds(11));
-    EXPECT_EQ(volume().kept.claims.size(), 1U);
-}
-
 TEST_F(VolumeClaimsTest, NoneIsTakenWhileTheVolumeIsBeingDeleted) {
-    raise_level();
     commands::CsiClaimsChange close = change();
     close.closed_until = cluster_.wall + minutes(3);
     ASSERT_TRUE(cluster_.command(close));
@@ -74,7 +58,6 @@ TEST_F(VolumeClaimsTest, NoneIsTakenWhileTheVolumeIsBeingDeleted) {
 }
 
 TEST_F(VolumeClaimsTest, TheStateRefusesASecondWriterAndWhatWasMadeOfAnOlderVolume) {
-    raise_level();
     commands::CsiClaimsChange stale = change();
     run_writer();
     stale.remove = cluster_.live("db");

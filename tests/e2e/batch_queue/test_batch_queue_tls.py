@@ -8,6 +8,7 @@ import tempfile
 
 import pytest
 from harness import BINARY, DEADLINE, Process, free_port, stop_leftovers, until
+from releases import LAST_RELEASE, needs_last_release
 
 
 def openssl(*arguments):
@@ -36,7 +37,7 @@ def make_certificate(folder, name, authority):
 
 
 class TlsCluster:
-    def __init__(self):
+    def __init__(self, binary=None):
         self.folder = tempfile.mkdtemp(prefix="nomad-lite-tls-")
         self.authority = make_authority(self.folder, "ca")
         self.key, self.cert = make_certificate(self.folder, "node", self.authority)
@@ -47,7 +48,7 @@ class TlsCluster:
             self.processes.append(Process(
                 ["server", "--node-id", str(i + 1), "--port", str(port), "--peers", peers, "--data-dir",
                  os.path.join(self.folder, f"data{i + 1}"), "--tls", "--ca-cert", self.authority[1], "--cert", self.cert, "--key", self.key],
-                self.folder, f"server{i + 1}"))
+                self.folder, f"server{i + 1}", binary))
 
     def command(self, *arguments, flags=None, scheme="https", node=1):
         group, rest = arguments[0], arguments[1:]
@@ -91,6 +92,20 @@ def test_every_server_runs_jobs_over_tls(cluster):
         text = until("the job to complete", lambda j=job, n=node: (lambda t: "COMPLETED" in t.upper() and t)(
             cluster.command("job", "status", j, node=n % 3 + 1).stdout))
         assert f"by {node}" in text.split("Output:")[1]
+
+
+@needs_last_release
+def test_the_servers_are_upgraded_one_by_one():
+    tls = TlsCluster(LAST_RELEASE)
+    try:
+        for process in tls.processes:
+            process.terminate()
+            process.arguments[0] = BINARY
+            process.start()
+            for node in (1, 2, 3):
+                until(f"a write through server {node}", lambda node=node: tls.command("job", "submit", "true", node=node).returncode == 0)
+    finally:
+        tls.close()
 
 
 def test_strangers_are_refused(cluster):

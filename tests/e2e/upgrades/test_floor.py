@@ -47,7 +47,7 @@ def test_an_older_server_blocks_writes_but_no_repair(repair):
         first, second, last = cluster.start_servers(3, agent="autopilot {\n  cleanup_dead_servers = false\n}\n")
         cluster.leader().api().wait("three voters", "/v1/operator/raft/configuration", lambda raft: sum(one["Voter"] for one in raft["Servers"]) == 3)
         until("a write", lambda: put(first, "before").returncode == 0)
-        address = last.addresses()["rpc"]
+        [last_id] = [one["ID"] for one in first.api().get("/v1/operator/raft/configuration")["Servers"] if one["Address"] == last.addresses()["rpc"]]
         for server in cluster.servers:
             server.terminate()
         for server in (first, second):
@@ -59,7 +59,7 @@ def test_an_older_server_blocks_writes_but_no_repair(repair):
         if repair == "upgrade":
             restart(last, BINARY)
         else:
-            leader.cli("operator", "raft", "remove-peer", f"-peer-address={address}")
+            leader.cli("operator", "raft", "remove-peer", f"-peer-id={last_id}")
         until("a write", lambda: put(leader, "after").returncode == 0)
         assert level(leader) == FLOOR and [one["Path"] for one in leader.api().get("/v1/vars")] == ["after", "before"]
         # The leader's services have started, so they block a job that no node can run.
@@ -92,7 +92,7 @@ def test_an_older_node_keeps_its_tasks_and_cluster_upgrade_reaches_it():
         a, b = (ManagedMachine(site, name, f"nl{site.tag}-{n}") for n, name in enumerate("ab", 1))
         a.run(OLDER, "install", "-no-node")
         b.run(OLDER, *a.invite())
-        [node] = until("the node", a.ready_nodes)
+        until("the node", a.ready_nodes)
         a.run_sleeper("web")
         task = until("the task", lambda: b.run("pgrep", "-fx", "sleep 100000", code=None))
         a.run(LAST_RELEASE, "install")
@@ -101,7 +101,7 @@ def test_an_older_node_keeps_its_tasks_and_cluster_upgrade_reaches_it():
 
         a.run("systemctl", "stop", "nomad-lite")
         a.run(BINARY, "install")
-        until("the event", lambda: "Rejected: the agent runs nomad-lite 0.6.0" in a.installed_cli("node", "status", node["ID"], code=None))
+        until("the event", lambda: "Rejected: the agent runs nomad-lite 0.6.0" in a.installed_cli("node", "status", a.get("/v1/nodes")[0]["ID"], code=None))
         until("the node to count as down", lambda: a.get("/v1/nodes")[0]["Status"] == "down", 120)
         assert b.run("pgrep", "-fx", "sleep 100000") == task
 

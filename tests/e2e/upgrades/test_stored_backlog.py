@@ -37,6 +37,7 @@ def test_a_stored_backlog_drains_once(tmp_path):
         for agent in (*servers, node):
             agent.start()
         api = cluster.leader().api()
+        api.finalize_upgrade()
         until("the new leader's queue", lambda: len(api.get("/v1/queue/jobs")) == 2 * EACH + 2)
         (tmp_path / "go").touch()
         until("some jobs to run", lambda: len(marks.read_text().split()) >= EACH)
