@@ -2,16 +2,16 @@
 // them in order.
 #include "agent/node/client_host.h"
 
-#include "agent/config/node_state_directory.h"
 #include "agent/config/addresses/addresses.h"
+#include "agent/config/node_state_directory.h"
 #include "agent/node/parts/node_effects.h"
 #include "agent/node/parts/node_facts.h"
 #include "agent/node/parts/node_network.h"
 #include "agent/node/parts/port_guard.h"
 #include "agent/node/self_drain.h"
-#include "agent/service_manager.h"
 #include "agent/node/state_lock.h"
 #include "agent/publishing/balancer_process.h"
+#include "agent/service_manager.h"
 #include "client/alloc/alloc_directory.h"
 #include "drivers/files/blob_store.h"
 #include "drivers/logs/last_error.h"
@@ -86,7 +86,9 @@ private:
     TaskPrograms programs_{loop_, tasks_, drivers_};
     TaskUsage usage_{tasks_, drivers_};
     UsageRecorder history_{setup_, loop_, drivers_};
-    SessionCalls calls_{{&setup_, &loop_, &session_, &tasks_, &storage_, &usage_, &programs_, &drivers_, &history_}};
+    SessionCalls calls_{
+        {&setup_, &loop_, &session_, &tasks_, &storage_, &usage_, &programs_, &drivers_, &history_}
+    };
     mutable NodeMetrics metrics_{{&setup_, &loop_, &tasks_, &session_, &drivers_, &names_}};
     /// Null unless client { publish } says where.
     std::unique_ptr<Publisher> publisher_;
@@ -135,7 +137,16 @@ Result<void> ClientHostImpl::open() {
     NL_TRY_VOID(io::make_directories(setup_.alloc_dir, 0711));
     NL_TRY(const env::BlobsLoaded loaded, open_local_state());
     NL_TRY_VOID(storage_.open());
-    NL_TRY(publisher_, Publisher::open(options.config.publish, setup_.state_dir + kBalancerDirectory, options.ask_api, kPortBindTimeout, options.tries_settings));
+    NL_TRY(
+        publisher_,
+        Publisher::open(
+            options.config.publish,
+            setup_.state_dir + kBalancerDirectory,
+            options.ask_api,
+            kPortBindTimeout,
+            options.tries_settings
+        )
+    );
     vault_ = std::make_unique<VaultHost>(
         options.vaults,
         VaultHost::Handlers{
@@ -151,6 +162,13 @@ Result<void> ClientHostImpl::open() {
         loop_.feed(std::move(done));
     });
     setup_.rebooted = was_rebooted(setup_.state_dir);
+    setup_.options.agent_problems = [this, others = std::move(setup_.options.agent_problems)] {
+        std::vector<model::NodeProblem> out = port_guard_.problems();
+        if (others) {
+            std::ranges::move(others(), std::back_inserter(out));
+        }
+        return out;
+    };
     NL_TRY_VOID(facts_.open(publisher_.get(), names_));
     NL_TRY_VOID(drivers_.open([this](client::NetworkDone done) {
         loop_.post([this, event = std::move(done)] { network_.network_done(event); });
@@ -217,7 +235,9 @@ Result<void> ClientHostImpl::start() {
     started_ = true;
     loop_.post([this] {
         if (publisher_) {
-            publisher_->follow(loop_.node().catalogue(), setup_.identity.id, setup_.identity.secret);
+            publisher_->follow(
+                loop_.node().catalogue(), setup_.identity.id, setup_.identity.secret
+            );
         }
         loop_.start_node();
         node_started_ = true;

@@ -398,9 +398,9 @@ private:
             const bool needs_agent =
                 problem.name == "old-address" || problem.name == "devices" ||
                 problem.name == "bridge-rules" || problem.name == "load-balancer" ||
-                problem.name == "clear-text" || problem.name.starts_with("docker-disk") ||
-                problem.name.ends_with("-listener") || problem.name == model::kDiskFullProblem ||
-                problem.name == model::kCardsProblem ||
+                problem.name == "clear-text" || problem.name == "open-site-ports" ||
+                problem.name.starts_with("docker-disk") || problem.name.ends_with("-listener") ||
+                problem.name == model::kDiskFullProblem || problem.name == model::kCardsProblem ||
                 problem.name == model::kHealthCheckProblem || problem.name == model::kMountsProblem;
             if (needs_agent &&
                 std::ranges::count(report_.problems, problem.name, &model::NodeProblem::name) ==

@@ -1,5 +1,7 @@
 """Other machines reach a site with a password or an address list only through a load balancer."""
 
+import shutil
+
 import pytest
 from harness import until
 from private_network import CHECK, Place, Site
@@ -9,6 +11,17 @@ OFFICE = 'publish {\nhosts = ["%s.test"]\nallow_ips = ["10.9.0.3"]\n}\n'
 
 def host_port(alloc):
     return alloc.record["AllocatedResources"]["Shared"]["Ports"][0]["Value"]
+
+
+def test_a_node_that_cannot_close_the_port_says_so(tmp_path):
+    (tmp_path / "nft").write_text("#!/bin/sh\nexit 1\n")
+    (tmp_path / "nft").chmod(0o755)
+    with Site(1) as site:
+        a = site.machine("a")
+        a.before += ["unshare", "--mount", "--propagation=slave", "sh", "-c", f'mount --bind {tmp_path}/nft {shutil.which("nft")}; exec "$@"', "sh"]
+        site.install(network=False)
+        site.run("wiki", "a", OFFICE % "wiki", mode="host")
+        until("the condition", lambda: "Other machines can reach sites" in a.cli("top", "-once", check=False).stdout)
 
 
 @pytest.mark.parametrize("network", [True, False])

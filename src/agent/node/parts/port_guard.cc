@@ -3,10 +3,10 @@
 #include "agent/http/buffered_response.h"
 #include "base/strings.h"
 #include "base/value_access.h"
+#include "drivers/diagnosis/machine_checks.h"
 #include "drivers/network/firewall.h"
 #include "io/clock.h"
 #include "io/files.h"
-#include "io/log.h"
 #include "overlay/protected_ports.h"
 #include "wire/value_json.h"
 
@@ -120,17 +120,28 @@ void PortGuard::install(const Ports& ports) {
         {"nft", "-f", "-"},
         overlay::port_guard_script(setup_->identity.id, bridge, ports, *balancers_)
     );
-    const std::string problem = loaded ? "" : loaded.error().message;
     if (ports.empty()) {
         static_cast<void>(io::remove_file(path()));
-    } else if (std::exchange(problem_, problem) != problem && !loaded) {
-        io::log_error(
-            "publish",
-            "cannot close the ports of sites with basic_auth or allow_ips, which requires root and "
-            "nftables: {}",
-            problem
-        );
     }
+    const std::scoped_lock lock(mutex_);
+    problem_ = loaded || ports.empty() ? "" : loaded.error().message;
+}
+
+std::vector<model::NodeProblem> PortGuard::problems() const {
+    const std::scoped_lock lock(mutex_);
+    if (problem_.empty()) {
+        return {};
+    }
+    return {
+        {"open-site-ports",
+         fmt::format(
+             "Other machines can reach sites with basic_auth or allow_ips through their instances' "
+             "ports. Closing those requires root and nftables: {}.",
+             problem_
+         ),
+         drivers::package_install_command("nftables"),
+         true}
+    };
 }
 
 }  // namespace nl::agent

@@ -4,7 +4,9 @@
 
 #include "agent/node/parts/node_loop.h"
 #include "agent/node/parts/node_setup.h"
+#include "model/node_problems.h"
 
+#include <mutex>
 #include <optional>
 #include <set>
 
@@ -19,6 +21,8 @@ public:
     void observe(const client::Event& event);
     /// Call after the node's loop stops. Removes the rules unless tasks keep running.
     void stop(bool has_tasks);
+    /// Reports ports that should be closed, but are not. Thread-safe.
+    std::vector<model::NodeProblem> problems() const;
 
 private:
     using Ports = std::set<std::int64_t>;
@@ -41,6 +45,7 @@ private:
 
     /// Unset until a server has named them.
     std::optional<std::vector<std::string>> balancers_;
+    mutable std::mutex mutex_;
     std::string problem_;
     io::EventLoop loop_{{.name = "port-guard"}};
 };
