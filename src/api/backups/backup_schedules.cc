@@ -2,12 +2,14 @@
 
 #include "api/backups/backup_status.h"
 #include "api/handling/access.h"
+#include "api/handling/body.h"
 #include "api/handling/sentinel_admission.h"
 #include "api/jobs/job_handlers.h"
 #include "api/status.h"
 #include "server/backups/backup_databases.h"
 #include "server/backups/backup_jobs.h"
 #include "state/commands/job.h"
+#include "wire/value_json.h"
 
 #include <algorithm>
 #include <optional>
@@ -153,6 +155,16 @@ std::string new_backup_job_id(const model::BackupOrder& order, const Context& co
         order.action,
         new_id(context, 1).str()
     );
+}
+
+Result<Request> with_stored_fields(const Request& request, Value stored) {
+    Request out = request;
+    if (request.param("merge") == "true") {
+        NL_TRY(Value body, body_object(request));
+        body.as_map()->merge(*stored.as_map());
+        out.body = wire::write_json(body);
+    }
+    return out;
 }
 
 bool runs_commands(const model::BackupPlan& plan) {

@@ -14,6 +14,9 @@ namespace nl::api {
 /// Marks an archiver whose node had a program that reads fences when the archiver was created.
 inline constexpr const char* kObeysFenceMeta = "obeys_fence";
 
+/// With the parameter `merge`, adds the `stored` fields that the request's body leaves out.
+Result<Request> with_stored_fields(const Request& request, Value stored);
+
 /// Registers a backup job. `next` gets the ID of the job's evaluation, which is nil for a schedule,
 /// and the write's index.
 Outcome register_backup_job(

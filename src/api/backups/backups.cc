@@ -364,14 +364,29 @@ Outcome back_up_volume(const Request& request, const PathValues& path, const Con
     return start_backup_job(volume.namespace_, "", order, context);
 }
 
+constexpr std::int64_t kDefaultVolumeBackups = 7;
+
 Outcome schedule_backups(const Request& request, const PathValues& path, const Context& context) {
     NL_TRY(const BackupVolume volume, requested_volume(request, path[0], context));
     NL_TRY_VOID(check_mount_permission(context, volume.namespace_, volume.type, volume.name, false)
     );
     model::BackupOrder order = backup_order_for(model::kBackUp, volume);
-    NL_TRY_VOID(parse_backup_plan(request, context, order));
+    const auto scheduled = scheduled_order(context, volume);
+    model::BackupPlan stored = scheduled ? scheduled->plan : model::BackupPlan();
+    if (!scheduled) {
+        // A schedule that is turned on again must not delete what the earlier one has kept.
+        const std::string name =
+            backup_repository_name(volume.namespace_, volume.type, volume.name);
+        NL_TRY(const BackupRecord record, backup_record(context, name));
+        stored.keep = std::max<std::int64_t>(kDefaultVolumeBackups, std::ssize(record.backups));
+    }
+    // These three are kept below, where that needs no permission.
+    stored.database = stored.test_schedule = "";
+    stored.check.clear();
+    NL_TRY(const Request merged, with_stored_fields(request, wire::to_value(stored)));
+    NL_TRY_VOID(parse_backup_plan(merged, context, order));
     NL_TRY_VOID(check_backup_schedule(order.plan.schedule, order.plan, context));
-    if (const auto scheduled = scheduled_order(context, volume)) {
+    if (scheduled) {
         // What the volume holds and how it is tested do not change with the schedule.
         model::BackupPlan& plan = order.plan;
         const model::BackupPlan& old = scheduled->plan;
@@ -695,7 +710,11 @@ constexpr Route kBackupRoutes[] = {
     {{kGet, "/v1/operator/store/inconsistent", Where::Leader, "operator:read", ""},
      "List the volumes whose newest backup is inconsistent and has no dump.",
      list_inconsistent_backups},
-    {{kPut, "/v1/volume/backup/{name}/schedule", Where::Leader, "ns:submit-job", "type node_id"},
+    {{kPut,
+      "/v1/volume/backup/{name}/schedule",
+      Where::Leader,
+      "ns:submit-job",
+      "type node_id merge"},
      "Schedule backups of a volume.",
      schedule_backups},
     {{kDelete, "/v1/volume/backup/{name}/schedule", Where::Leader, "ns:submit-job", "type node_id"},

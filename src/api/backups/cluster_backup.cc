@@ -1,6 +1,7 @@
 #include "api/backups/cluster_backup.h"
 
 #include "api/backups/backup_conditions.h"
+#include "api/backups/backup_schedules.h"
 #include "api/backups/backup_status.h"
 #include "api/backups/store_identity.h"
 #include "api/backups/uncovered_mounts.h"
@@ -24,6 +25,7 @@ namespace nl::api {
 namespace {
 
 constexpr const char* kClusterBackupPath = "nomad/private/backup";
+constexpr std::int64_t kDefaultClusterBackups = 14;
 constexpr std::size_t kClusterBackupPlanBytesMax = 16U << 10;
 
 /// Lets `deploy` finish, and the database get its own schedule.
@@ -164,7 +166,10 @@ Outcome request_cluster_backup(const Request&, const PathValues&, const Context&
 Outcome schedule_cluster_backups(
     const Request& request, const PathValues&, const Context& context
 ) {
-    NL_TRY(const Value body, body_object(request));
+    NL_TRY(ClusterBackupRecord stored, cluster_backup_record(context));
+    stored.plan.keep = stored.schedule_time == 0 ? kDefaultClusterBackups : stored.plan.keep;
+    NL_TRY(const Request merged, with_stored_fields(request, wire::to_value(stored.plan)));
+    NL_TRY(const Value body, body_object(merged));
     NL_TRY(const ClusterBackupPlan plan, wire::from_value<ClusterBackupPlan>(body));
     if (plan.keep < 0) {
         return text_response(
@@ -216,7 +221,7 @@ constexpr Route kClusterBackupRoutes[] = {
      "Request a cluster backup.",
      request_cluster_backup,
      {.body = "none"}},
-    {{kPut, "/v1/cluster/backup/schedule", Where::Leader, "management", ""},
+    {{kPut, "/v1/cluster/backup/schedule", Where::Leader, "management", "merge"},
      "Set or remove the schedule of cluster backups.",
      schedule_cluster_backups,
      {.body = "{Schedule:string TimeZone:string Keep:integer Exclude:[]string}"}},

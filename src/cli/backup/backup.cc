@@ -340,10 +340,22 @@ Result<int> run_volume_backup(Context& context, Api& api) {
         );
         return 0;
     }
-    NL_TRY_OR(const Value plan, backup_plan(given), "Error");
-    if (context.flags().given("schedule")) {
+    NL_TRY_OR(Value plan, backup_plan(given), "Error");
+    if (flags.given("schedule")) {
+        for (const auto& [flag, field] :
+             {std::pair("time-zone", "TimeZone"),
+              {"keep", "Keep"},
+              {"before", "Before"},
+              {"after", "After"},
+              {"task", "Task"}}) {
+            if (!flags.given(flag)) {
+                plan.as_map()->erase(field);
+            }
+        }
+        Query merging = query;
+        merging.emplace_back("merge", "true");
         NL_TRY_VOID_OR(
-            set_backup_schedule(context, api, name, query, plan), "Error scheduling backups"
+            set_backup_schedule(context, api, name, merging, plan), "Error scheduling backups"
         );
         return 0;
     }
@@ -665,7 +677,7 @@ void add_backup_commands(Registry& registry) {
         .text_flag("time-zone", "The schedule's time zone. Defaults to UTC.")
         .text_flag(
             "keep",
-            "The number of recent backups to retain; 0 retains all. Defaults to 7 for a schedule."
+            "The number of recent backups to retain; 0 retains all. A new schedule retains 7."
         )
         .text_flag("before", "A shell command to run first, in a task that uses the volume.")
         .text_flag("after", "A shell command to run afterwards, even if the backup fails.")

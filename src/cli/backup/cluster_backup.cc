@@ -9,7 +9,6 @@ namespace {
 constexpr Duration kClusterBackupPoll = milliseconds(250);
 /// This follows the base backups of databases from `deploy`, and retains as many.
 constexpr const char* kDefaultClusterSchedule = "30 3 * * *";
-constexpr std::int64_t kDefaultClusterBackups = 14;
 
 /// Prints the last backup's problems, and returns the exit code.
 int print_backup_problems(const Context& context, Doc status) {
@@ -88,16 +87,19 @@ Result<int> schedule_cluster_backups(Context& context, Api& api) {
         return context.usage_error("-schedule must be a cron expression, or off");
     }
     const bool disables = context.text("schedule") == "off";
-    const std::vector<std::string> excluded = context.flags().list("exclude");
-    const Value::Map plan{
-        {"Schedule", disables ? "" : context.text("schedule")},
-        {"TimeZone", context.text("time-zone")},
-        {"Keep", context.flags().integer("keep")},
-        {"Exclude", Value::List(excluded.begin(), excluded.end())}
-    };
+    Value::Map plan{{"Schedule", disables ? "" : context.text("schedule")}};
+    context.set_given(plan, {{"time-zone", "TimeZone"}});
+    if (context.flags().given("keep")) {
+        plan["Keep"] = context.flags().integer("keep");
+    }
+    if (context.flags().given("exclude")) {
+        std::vector<std::string> excluded = context.flags().list("exclude");
+        std::erase(excluded, "");
+        plan["Exclude"] = Value::List(excluded.begin(), excluded.end());
+    }
     NL_TRY_OR(
         const Value status,
-        api.put({"cluster", "backup", "schedule"}, {}, plan),
+        api.put({"cluster", "backup", "schedule"}, {{"merge", "true"}}, plan),
         "Error scheduling backups"
     );
     if (disables) {
@@ -182,8 +184,8 @@ void offer_cluster_backups(const Context& context, Api& api, bool is_first_store
         );
         return;
     }
-    const Value::Map plan{{"Schedule", kDefaultClusterSchedule}, {"Keep", kDefaultClusterBackups}};
-    if (is_first_store && api.put({"cluster", "backup", "schedule"}, {}, plan)) {
+    const Value::Map plan{{"Schedule", kDefaultClusterSchedule}};
+    if (is_first_store && api.put({"cluster", "backup", "schedule"}, {{"merge", "true"}}, plan)) {
         context.line(
             "The cluster and its volumes are backed up every night at 03:30 UTC; `cluster backup "
             "-schedule` changes that"
@@ -194,10 +196,9 @@ void offer_cluster_backups(const Context& context, Api& api, bool is_first_store
     context.line(
         "Jobs, variables and keys are not backed up, so the recovery key cannot restore from a new "
         "store. To change that: {} cluster backup -schedule "
-        "\"{}\" -keep {}",
+        "\"{}\"",
         context.program(),
-        kDefaultClusterSchedule,
-        kDefaultClusterBackups
+        kDefaultClusterSchedule
     );
 }
 
@@ -224,10 +225,13 @@ void add_cluster_backup_commands(Registry& registry) {
         )
         .text_flag("time-zone", "The schedule's time zone. Defaults to UTC.")
         .integer_flag(
-            "keep", "The number of backups that the schedule retains; 0 retains all.", "7"
+            "keep",
+            "The number of backups that the schedule retains; 0 retains all. It is 14 at first."
         )
         .list_flag(
-            "exclude", "With -schedule, the name of a volume to leave out of all cluster backups."
+            "exclude",
+            "With -schedule, the name of a volume to leave out of all cluster backups. An empty "
+            "name includes all again."
         );
 }
 
