@@ -77,7 +77,8 @@ class Machines:
         peers = json.dumps([self.address(other) for other in MACHINES])
         publish = "" if self.is_nomad else 'publish {\n http = "0.0.0.0:80"\n}'
         config = Path(folder, f"{name}.hcl")
-        config.write_text(f'name = "{name}"\ndata_dir = "{folder}/{name}"\nbind_addr = "{self.address(number)}"\ndisable_update_check = true\nacl {{\n enabled = false\n}}\n'
+        config.write_text(f'name = "{name}"\ndata_dir = "{folder}/{name}"\nbind_addr = "{self.address(number)}"\ndisable_update_check = true\n'
+                          'acl {\n enabled = false\n}\n'
                           f"server {{\n enabled = true\n bootstrap_expect = 3\n server_join {{\n retry_join = {peers}\n retry_interval = \"1s\"\n}}\n}}\n"
                           f'client {{\n enabled = true\n network_interface = "eth0"\n cgroup_parent = "nl{self.cluster.tag}-{number}.slice"\n {publish}\n}}\n')
         common = Path(folder, f"{name}-client.hcl")

@@ -24,7 +24,7 @@ def place():
         engine.load_image()
         with Cluster() as cluster:
             agent = start_agent(cluster, f'plugin "docker" {{\n  config {{\n    endpoint = "unix://{engine.socket}"\n    volumes {{\n      enabled = true\n'
-                                '    }\n  }\n}\n', client=QUIET)
+                                '    }\n    allow_security_opts = ["label=disable"]\n  }\n}\n', client=QUIET)
             wait_driver(agent, "docker")
             yield engine, agent, folder
     finally:

@@ -4,6 +4,7 @@ Numbers in names are those of the malicious-tenant cases: 21 disabled drivers, 2
 """
 import base64
 import os
+import pwd
 import re
 import shutil
 import signal
@@ -376,7 +377,7 @@ def numbers(text):
 
 def test_the_agents_environment_lies_below_the_tasks(agent):
     text = said(agent, "environment", "echo \"$HOME|$PATH|$LANG_OF_NODE\"", Env={"LANG_OF_NODE": "de"})
-    assert text == f"{os.environ.get('HOME', '')}|{os.environ['PATH']}|de\n"
+    assert text == f"{pwd.getpwnam('nobody').pw_dir}|{os.environ['PATH']}|de\n"
 
 
 def test_a_command_of_alloc_exec_is_killed_when_its_client_disconnects(agent):

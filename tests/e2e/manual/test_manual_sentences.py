@@ -106,6 +106,8 @@ TYPED = [
 ]
 # The page whose blocks have the same command, or the test that has what it needs.
 ELSEWHERE = {
+    "cluster backup -schedule": "tests/e2e/commands/test_settings_flags.py",
+    "volume backup -schedule": "tests/e2e/commands/test_settings_flags.py",
     "ui -authenticate": "tests/e2e/submitters/test_member_sign_in.py",
     "agent -config": "tests/e2e/manual_pages.py",
     "job pause -end": "docs/guides/queue.md",

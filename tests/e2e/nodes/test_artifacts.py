@@ -147,7 +147,8 @@ def agent(store):
     try:
         with Cluster() as cluster:
             yield start_agent(cluster, client='  artifact {\n    egress_allow = ["127.0.0.1"]\n'
-                              '    set_environment_variables = "STORAGE_EMULATOR_HOST,GOOGLE_OAUTH_ACCESS_TOKEN"\n  }\n')
+                              '    set_environment_variables = "STORAGE_EMULATOR_HOST,GOOGLE_OAUTH_ACCESS_TOKEN"\n  }\n'
+                              '  options = {\n    "artifact.node_credentials" = "true"\n  }\n')
     finally:
         for name in given:
             del os.environ[name]
@@ -174,6 +175,18 @@ def test_a_bucket_with_the_machines_role_and_with_the_jobs_keys(agent, store):
     message = refusal(agent, job("s3-wrong", "raw_exec", {"command": "true"}, Artifacts=[
         {"GetterSource": source, "GetterOptions": {**keys, "aws_access_key_secret": "other"}}]))
     assert "bad response code: 403" in message
+
+
+def test_by_default_only_the_jobs_keys_are_used(store, monkeypatch):
+    monkeypatch.setenv("AWS_METADATA_URL", store)
+    source = f"s3::{store}/b/one.txt?region=xx-1"
+    Store.asked.clear()
+    with Cluster() as cluster:
+        agent = start_agent(cluster, client='  artifact {\n    egress_allow = ["127.0.0.1"]\n  }\n')
+        assert "artifact.node_credentials" in refusal(agent, job("s3-role", "raw_exec", {"command": "true"}, Artifacts=[{"GetterSource": source}]))
+        keys = {"aws_access_key_id": "JOBKEY", "aws_access_key_secret": KEYS["JOBKEY"]}
+        assert fetched(agent, "s3-keys", "cat local/one.txt", source, GetterOptions=keys) == "one"
+    assert "ROLEKEY" not in Store.asked
 
 
 def test_a_prefix_is_a_directory(agent, store):

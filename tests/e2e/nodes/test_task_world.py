@@ -250,13 +250,14 @@ def test_identity_files_and_the_task_api(agent):
     assert ask(sock, "/v1/agent/self")[0] == 401
     assert ask(sock, "/v1/jobs", "nonsense")[0] == 403
     status, text = ask(sock, "/v1/job/who", own)
-    assert status == 200 and json.loads(text)["ID"] == "who"
+    assert status == 403 and "acl { enabled = false }" in text
+    assert ask(sock, "/v1/services", own)[0] == 200
     # The same after the agent has been killed: the task keeps its name of the socket.
     agent.kill()
     agent.start()
     agent.api().wait_leader()
     until("the API to be back on the socket", lambda: connects(sock))
-    until("the identity to be taken", lambda: ask(sock, "/v1/job/who", own)[0] == 200)
+    until("the identity to be taken", lambda: ask(sock, "/v1/services", own)[0] == 200)
     agent.api().delete("/v1/job/who?purge=true")
     agent.api().wait("the end", f"/v1/allocation/{alloc['ID']}", lambda a: a["ClientStatus"] == "complete")
     assert ask_agent(agent, own) in (200, 403)
