@@ -99,7 +99,7 @@ def deploying():
 @pytest.mark.skipif(bool(usable("docker")) or not shutil.which("skopeo") or not os.path.isdir("/usr/lib/postgresql"), reason="needs docker, skopeo and PostgreSQL")
 def test_the_pages_run(monkeypatch):
     monkeypatch.setattr("manual_pages.LONGEST_S", "400")
-    images = f"tar -C image -c . | docker import - base:1\ndocker load -i {official_images.postgres()}\n"
+    images = f"tar -C image -c . | docker import - base:1\ndocker load -i {official_images.postgres()}\ndocker tag postgres:17 postgres:17-trixie\n"
     said = run_script([
         INSTALLED.replace(MACHINE, MACHINE + DOCKERD + images + SETTINGS),
         DOMAIN, "mkdir notes; cd notes",

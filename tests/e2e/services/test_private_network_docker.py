@@ -107,7 +107,7 @@ def test_the_connect_example_runs(site, tmp_path):
 
 def test_the_example_of_the_manual_survives_maintenance(site, tmp_path):
     for host in site.hosts:
-        host.engine.load(official_images.postgres())
+        host.engine.load(official_images.postgres(name="postgres:17-trixie"))
         host.engine.load(official_images.application("example/shop:1", {"shop": SHOP}, ["sh", "/shop"], PGUSER="postgres"))
     text = re.search(r"```hcl\n(# shop.*?)```", Path(ROOT, "docs/guides/network.md").read_text(), re.S)[1]
     assert len(text.splitlines()) < 40
