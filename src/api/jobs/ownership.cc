@@ -1,9 +1,9 @@
 #include "api/jobs/ownership.h"
 
 #include "acme/publishers.h"
-#include "api/cluster/wanted_sites.h"
 #include "api/handling/access.h"
-#include "api/runs/output_store.h"
+#include "api/jobs/site_tags.h"
+#include "policy/variable_items.h"
 #include "routing/host_owners.h"
 #include "server/backups/store_mounts.h"
 
@@ -23,9 +23,18 @@ std::set<std::string> all_volumes_with_store(
 }
 
 Result<std::set<std::string>> reserved_volumes(const Context& context) {
-    NL_TRY(const OutputStoreConfig store, output_store(context));
-    return store.kind == "volume" ? all_volumes_with_store(context.state, store.volume)
-                                  : std::set<std::string>();
+    const state::VariableRow* row = context.state.variable("default", "nomad/store");
+    if (row == nullptr) {
+        return {};
+    }
+    NL_TRY(
+        StringMap store,
+        policy::open_items(
+            context.keyring.get(), row->key_id, "default", "nomad/store", row->data.bytes
+        )
+    );
+    return store["kind"] == "volume" ? all_volumes_with_store(context.state, store["volume"])
+                                     : std::set<std::string>();
 }
 
 std::unexpected<Error> store_is_reserved(const std::string& volume) {
@@ -49,7 +58,7 @@ bool do_nodes_assign_hosts(const state::Snapshot& state) {
 }
 
 Result<void> check_host_names(const model::Job& job, const state::Snapshot& state) {
-    const std::vector<routing::Route> routes = written_site_routes(job);
+    const std::vector<routing::Route> routes = routes_with(job, {});
     if (routes.empty() || do_nodes_assign_hosts(state)) {
         return {};
     }
@@ -57,8 +66,8 @@ Result<void> check_host_names(const model::Job& job, const state::Snapshot& stat
     for (const state::JobRow& row : state.jobs()) {
         // An interpolated name was never checked, so it gives the namespace no right to the name.
         const bool is_own = row.job->namespace_ == job.namespace_;
-        for (const routing::Route& route :
-             is_own ? written_site_routes(*row.job) : site_routes(state, *row.job)) {
+        const auto tags = is_own ? std::set<std::string>() : registered_tags(state, *row.job);
+        for (const routing::Route& route : routes_with(*row.job, tags)) {
             published[row.job->namespace_].insert(route.host);
         }
     }
