@@ -20,10 +20,14 @@ Result<RegisteredJobs> jobs_that_may_start(Api& api) {
                 stub["Status"].text(),
                 stub["Stop"].flag()
             )) {
-            const auto found =
-                api.find({"job", stub["ID"].text()}, {{"namespace", stub["Namespace"].text()}});
-            NL_TRY(model::Job job, decode_response<model::Job>(found));
-            out.jobs.push_back(std::move(job));
+            NL_TRY(
+                const Value found,
+                api.find({"job", stub["ID"].text()}, {{"namespace", stub["Namespace"].text()}})
+            );
+            if (!Doc(found).is_null()) {
+                NL_TRY(model::Job job, decode_response<model::Job>(found));
+                out.jobs.push_back(std::move(job));
+            }
         }
     }
     // Without access control, no job names a token, and the list of tokens is an error.

@@ -71,8 +71,9 @@ def world(tmp_path_factory):
         try:
             # A real machine's /etc contains the agent's configuration, which a test root's does not.
             visible = {path: path for path in ("/bin", "/etc", "/lib", "/lib64", "/usr")} | {f"{site.folder}/a/etc": "/node-etc"}
+            chroot_env = "\n".join(f'"{source}" = "{target}"' for source, target in visible.items())
             host = site.machine_with_engine("a", f"""# {MARKER}
-                client {{\ncpu_total_compute = 20000\nchroot_env {{\n{"\n".join(f'"{source}" = "{target}"' for source, target in visible.items())}\n}}\npublish {{\nhttp = "0.0.0.0:80"\n}}\n}}
+                client {{\ncpu_total_compute = 20000\nchroot_env {{\n{chroot_env}\n}}\npublish {{\nhttp = "0.0.0.0:80"\n}}\n}}
                 plugin "nomad-driver-podman" {{\nconfig {{\nsocket_path = "{podman.socket}"\n}}\n}}
                 plugin "containerd-driver" {{\nconfig {{\nsocket_path = "{containerd.socket}"\n}}\n}}\n""")
             host.environment |= {"AGENT_SECRET": MARKER, "ftp_proxy": f"http://user:{MARKER}@10.9.0.9"}
