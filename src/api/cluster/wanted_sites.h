@@ -15,8 +15,6 @@ inline constexpr const char* kNoMaintenance = "none";
 std::string maintenance_revision(const state::Snapshot& state);
 /// Returns the job's HTTP routes, also if it is stopped.
 std::vector<routing::Route> site_routes(const state::Snapshot& state, const model::Job& job);
-/// Returns only those that the job spells out, without the ones that nodes have interpolated.
-std::vector<routing::Route> written_site_routes(const model::Job& job);
 
 /// Responds with the route tags of all jobs that should be running, as a list for each namespace.
 /// Variables in them are not expanded.
