@@ -319,6 +319,7 @@ TEST_F(EngineTest, AHardwareAddressStandsWhereTheEngineLooksForIt) {
 
 TEST_F(EngineTest, PodmansSpellings) {
     policy_ = *read_policy(Engine::Podman, {}, {.of_podman_plugin = true});
+    policy_.allow_security_opts = {"label=type:mine"};
     task_.config.merge(ValueMap{
         {"entrypoint", Value("/run.sh")},
         {"devices", list({"/dev/null:/dev/zero:r"})},

@@ -183,7 +183,7 @@ TEST(TaskFiles, ModesDoNotDependOnTheProcess) {
     const auto mode = [&](const char* below) {
         return static_cast<unsigned>(fs::status(root / kKept.str() / below).permissions());
     };
-    EXPECT_EQ(mode(""), 0755U);
+    EXPECT_EQ(mode(""), 0700U);
     EXPECT_EQ(mode("alloc/tmp"), 01777U);
     EXPECT_EQ(mode("main"), 0755U);
     EXPECT_EQ(mode("main/local"), 0777U);
