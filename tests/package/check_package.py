@@ -223,8 +223,8 @@ def check_upgrade(root, systemd):
 
     def goes_on_under(program, *command):
         agent = systemd.process.pid
-        run(*command, root=root)
-        assert systemd.runs() and systemd.process.pid != agent and systemd.program() == program, command
+        said = run(*command, root=root)
+        assert systemd.runs() and systemd.process.pid != agent and systemd.program() == program, (command, said)
         ready(root)
         until("the agent to show the task", lambda: " running " in run("nomad", "job", "allocs", "lives", root=root))
         assert tasks(root) == mine, f"{command} started the task anew"

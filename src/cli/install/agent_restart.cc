@@ -1,5 +1,6 @@
 #include "cli/install/agent_restart.h"
 
+#include "agent/agent_main.h"
 #include "agent/config/features/managed_settings.h"
 #include "agent/config/node_state_directory.h"
 #include "agent/fatal_error.h"
@@ -9,6 +10,7 @@
 #include "cli/install/local_server.h"
 #include "cli/install/old_releases.h"
 #include "cli/output/problem_view.h"
+#include "cli/output/product_version.h"
 #include "cli/requests/quorum.h"
 #include "cli/requests/wait.h"
 #include "drivers/processes/run_program.h"
@@ -34,6 +36,8 @@ constexpr Duration kAgentReadyPoll = milliseconds(100);
 /// One process must stay healthy for this long, which a crash loop does not.
 constexpr Duration kAgentStableTime = seconds(5);
 constexpr Duration kAgentHealthPoll = milliseconds(500);
+/// The last release whose defaults allow more than this program's.
+constexpr const char* kLastOpenRelease = "0.7.0";
 constexpr Duration kLevelQueryTimeout = seconds(30);
 
 std::int64_t feature_level_of(const std::string& program) {
@@ -159,15 +163,23 @@ Result<void> AgentRestart::check_defaults() const {
             needs.error().message
         ));
     }
+    // What the running agent refuses already is no reason to keep it.
+    const Value self = (*api)->get_for_display({"agent", "self"});
+    const AgentBuild running =
+        node.is_null() ? build_of_server(Doc(self)["member"]) : build_of_node(node);
+    const bool is_this_build =
+        running.version == agent::kVersion && running.revision == context_->env().revision;
+    const bool changes_defaults =
+        !is_this_build && ::strverscmp(running.version.c_str(), kLastOpenRelease) <= 0;
     const auto refusals = refusals_on_this_machine(
         *config_,
         data_dir_,
         {.needs = needs.value_or(api::JobNeeds()),
          .problems = problems_of_node(node, Value(), Value()),
-         .is_upgrade = true}
+         .is_upgrade = changes_defaults}
     );
     print_problems(context_->ui(), refusals);
-    if (refusals.empty() || context_->on("force")) {
+    if (refusals.empty() || !changes_defaults || context_->on("force")) {
         return {};
     }
     return failure(
