@@ -119,7 +119,9 @@ Result<void> JoinGuard::verify_challenge_response(
     const auto failed_with = [&](std::initializer_list<ErrorCode> codes) {
         return !response && std::ranges::find(codes, response.error().code) != codes.end();
     };
-    if (failed_with({ErrorCode::Unavailable, ErrorCode::Timeout, ErrorCode::Cancelled})) {
+    // These say nothing about the other server's key.
+    if (failed_with({ErrorCode::Unavailable, ErrorCode::Timeout, ErrorCode::Cancelled}) ||
+        failed_with({ErrorCode::Unauthenticated, ErrorCode::PermissionDenied})) {
         return std::unexpected(response.error());
     }
     const auto shown = response ? decode<ShownKeys>(*response) : Result<ShownKeys>(ShownKeys{});

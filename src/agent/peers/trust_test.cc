@@ -185,6 +185,7 @@ TEST(JoinGuard, WhoIsGreetedShowsTheKeyFirst) {
 
     EXPECT_THAT(check(fail(ErrorCode::NotLeader, "No cluster leader")), HasSubstr("no gossip key"));
     EXPECT_EQ(check(fail(ErrorCode::Unavailable, "nobody listens")), "nobody listens");
+    EXPECT_EQ(check(fail(ErrorCode::PermissionDenied, "wrong certificate")), "wrong certificate");
 }
 
 }  // namespace
