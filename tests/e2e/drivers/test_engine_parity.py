@@ -65,7 +65,7 @@ class Engine:
             with tempfile.NamedTemporaryFile("r", dir=self.folder) as result:
                 os.chmod(result.name, 0o666)
                 mounts = ("--mount", mount, "--mount", f"type=bind,src={result.name},dst=/result,options=rbind")
-                self.daemon.ctr("run", "--rm", "--net-host", *mounts, reference, "probe", "/bin/sh", "-c", f"exec > /result; {PROBE}")
+                self.daemon.ctr("run", "--rm", "--net-host", "--cap-drop=CAP_NET_RAW", *mounts, reference, "probe", "/bin/sh", "-c", f"exec > /result; {PROBE}")
                 return result.read()
         program = ["docker", "-H"] if self.name == "docker" else ["podman", "--url"]
         program.append(f"unix://{self.daemon.socket}")
