@@ -163,7 +163,7 @@ Result<void> AgentRestart::check_defaults() const {
             needs.error().message
         ));
     }
-    // What the running agent refuses already is no reason to keep it.
+    // Refusals that the running agent makes already must not hold up an upgrade.
     const Value self = (*api)->get_for_display({"agent", "self"});
     const AgentBuild running =
         node.is_null() ? build_of_server(Doc(self)["member"]) : build_of_node(node);
