@@ -17,7 +17,7 @@
 namespace nl::state {
 
 /// The highest level that this binary supports.
-inline constexpr std::uint64_t kFeatureLevel = 14;
+inline constexpr std::uint64_t kFeatureLevel = 15;
 /// The level of model::kOldestRelease. A leader raises the cluster to it before it proposes
 /// anything else (agent/consensus/level_floor.h), so no proposal has to check for a lower one.
 inline constexpr std::uint64_t kFloorLevel = 14;
