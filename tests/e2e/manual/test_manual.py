@@ -86,7 +86,7 @@ def test_commands():
     groups = {" ".join(name.split()[:n]) for name in known for n in range(1, 4)}
     wrong, seen = [], 0
     for page in PAGES:
-        if page.endswith(("benchmarks.md", "benchmarks-features.md", "commands.md")):
+        if page.endswith(("benchmarks.md", "commands.md")):
             continue
         for words in shown_commands(read(page)):
             path = next((" ".join(words[:n]) for n in range(4, 0, -1) if " ".join(words[:n]) in known), None)
@@ -211,6 +211,12 @@ class Hook(http.server.BaseHTTPRequestHandler):
 http.server.HTTPServer(("127.0.0.1", 9099), Hook).serve_forever()
 """) + f"{sys.executable} receiver.py 2> receiver.log &\n"
 ALERTED = "until grep -q invoices received; do sleep 0.1; done\n" + "\n".join(told(["""jq 'select(.job == "invoices")' received"""]))
+# The other machine visits the published site until it is limited, and then again while it is blocked.
+BUSY_VISITOR = """visit() { other curl -s -m 2 -o /dev/null -w '%{http_code}\\n' --cacert www.crt --connect-to ::10.0.0.5: https://www.example.org/; }
+until visit | grep 429; do :; done
+until nomad-lite job logs -access web | grep -m 1 ' 10.1.0.5 .* 429 '; do sleep 0.1; done
+"""
+BLOCKED_VISITOR = "echo blocked: $(visit)\nip route del blackhole 10.1.0.5\necho admitted: $(visit)"
 SIMULATED_GPU = """plugin "devices" {
   config {
     device {
@@ -311,7 +317,11 @@ grep -q 'driver *= "exec"' <<< $file
     "docs/guides/admission-policies.md": {"before": INSTALLED + WEB_FILE},
     "docs/guides/audit.md": {"meanwhile": [("sudo systemctl restart", WEB_FILE + "nomad-lite job run -detach web.nomad.hcl\nnomad-lite job stop web")]},
     # test_manual_certificates.py runs the steps that need a CA against one.
-    "docs/guides/publishing.md": {"filled_in": [("nomad-lite operator publishing apply publishing.hcl", "")]},
+    "docs/guides/publishing.md": {
+        "before": INSTALLED + OTHER_MACHINE,
+        "filled_in": [("nomad-lite operator publishing apply publishing.hcl", ""), ("blackhole 192.0.2.7", "blackhole 10.1.0.5")],
+        "meanwhile": [("sed -i '/hosts =/a rate_limit", BUSY_VISITOR), ("sudo ip route add", BLOCKED_VISITOR)],
+    },
     "docs/reference/load-balancer.md": {"after": "curl --silent --include -H 'Host: www.shop.example.org' http://localhost/"},
     "docs/guides/logs.md": {"before": INSTALLED + COLLECTED + WEB, "filled_in": [("5a1c", "$ID")]},
     "docs/guides/autoscaling.md": {},
@@ -404,7 +414,7 @@ WANTED = {
     "docs/reference/load-balancer.md": [r"(?i)location: http://shop\.example\.org/"],
     "docs/guides/workflows.md": [r"report +42 rows are loaded", r"fit/local/model +8 B", r"written to results"],
     "docs/guides/admission-policies.md": ["PASS - drivers.sentinel", 'Successfully wrote "drivers"'],
-    "docs/guides/publishing.md": [r"(?s)\nHello\n.*Hello\n.*\nHTTP/\S+ 401.*\nHello\n"],
+    "docs/guides/publishing.md": [r"(?s)\nHello\n.*Hello\n.*\nHTTP/\S+ 401.*\nHello\n", "\n429\n", "\nblocked: 000\n", "\nadmitted: 4"],
     "docs/guides/audit.md": [r"Verified \d+ lines in 1 file", r"Head: \d+:", r"  DELETE  /v1/job/web"],
     "docs/guides/logs.md": [r"(?s)the report is written.*the report is written"],
     "docs/guides/autoscaling.md": [r"queue +ok", r"\ng +1 +0 "],

@@ -88,7 +88,7 @@ nomad-lite var list -out json
         r"\norders 5 0\n",
     ):
         assert re.search(wanted, said), f"{wanted}\n{said}"
-    with open(f"{ROOT}/docs/reference/certificate-rules.md", encoding="utf-8") as page:
+    with open(f"{ROOT}/docs/guides/certificates.md", encoding="utf-8") as page:
         paths = re.findall(r"`((?:nomad|certificates)/[\w/]+)`", page.read().split("## Storage")[1])
     assert len(paths) == 5 and [path for path in paths if f'"Path": "{path}"' not in said] == [], said
 

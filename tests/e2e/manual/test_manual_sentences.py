@@ -172,6 +172,7 @@ ELSEWHERE = {
     "deploy -spread": "tests/e2e/services/test_private_network_docker.py",
     "uninstall -purge": "tests/e2e/agent/test_install.py",
     "job import compose -spread": "tests/e2e/services/test_private_network_docker.py",
+    "job logs -access": "docs/guides/publishing.md",
     "nomad-lite job logs -access shop": "tests/e2e/services/test_balancer_protocols.py",
     "nomad-lite network peer add laptop > cluster.conf": "tests/e2e/services/test_private_network.py",
     "nomad-lite network peer delete laptop": "tests/e2e/services/test_private_network.py",
