@@ -2,10 +2,10 @@ nl_module(api pure PRECOMPILE api/routes.h api/status.h api/handling/body.h api/
   DEPS base crypto env hcl expr model wire jobspec policy audit request protocol acme raft state sched storage server client)
 
 # The web interface becomes a source of this module.
-set(NL_UI "$ENV{NL_UI}" CACHE STRING "Build the web interface: ON, OFF (a single plain page), or AUTO (the plain page where Node or its packages are missing)")
+set(NL_UI "$ENV{NL_UI}" CACHE STRING "Build the web interface: ON, or OFF for a single plain page")
 set(ui_mode ${NL_UI})
 if(NOT ui_mode)
-  set(ui_mode AUTO)
+  set(ui_mode ON)
 endif()
 if(NL_PURE_ONLY)
   set(ui_mode OFF)

@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 CHECK = Path(__file__).resolve().parents[2] / "tools" / "check_toolchain"
-OLDEST = {"g++": "16.1.0", "cmake": "cmake version 4.4.0", "python3": "Python 3.15.0"}
+OLDEST = {"g++": "16.1.0", "cmake": "cmake version 4.4.0", "python3": "Python 3.15.0", "node": "v26.0.0"}
 
 
 def check(versions):
@@ -22,7 +22,7 @@ def check(versions):
 
 class Toolchain(unittest.TestCase):
     def test_the_required_and_later_versions_pass(self):
-        for versions in (OLDEST, {"g++": "17.1.0", "cmake": "cmake version 4.10.2", "python3": "Python 3.16.0"}):
+        for versions in (OLDEST, {"g++": "17.1.0", "cmake": "cmake version 4.10.2", "python3": "Python 3.16.0", "node": "v27.1.0"}):
             done = check(versions)
             self.assertEqual((done.returncode, done.stderr), (0, ""))
 
@@ -30,7 +30,7 @@ class Toolchain(unittest.TestCase):
         done = check({"g++": "12.2.0", "python3": "Python 3.9.2"})
         self.assertEqual(done.returncode, 1)
         for text in ("g++ 16 or later, but PATH has 12.2.0", "cmake 4.4 or later, but PATH has none", "python3 3.15 or later, but PATH has 3.9.2",
-                     "tools/install_toolchain"):
+                     "node 26 or later, but PATH has none", "tools/in_container ./run"):
             self.assertIn(text, done.stderr)
 
 

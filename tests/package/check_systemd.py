@@ -53,7 +53,7 @@ mkdir -p /etc/nomad.d
 echo 'client { options = { "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean" } }' > /etc/nomad.d/test.hcl
 useradd --create-home reader
 echo 'reader ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/reader
-dpkg-deb --fsys-tarfile out/nomad-lite_*.deb | tar -xO ./usr/bin/nomad-lite | install -D /dev/stdin /home/reader/build/release/bin/nomad-lite
+dpkg-deb --fsys-tarfile out/nomad-lite_*.deb | tar -xO ./usr/bin/nomad-lite | install -D /dev/stdin /home/reader/build/bin/nomad-lite
 runuser --login reader -c 'bash -s' < readme
 set -x
 sudo nomad-lite uninstall -purge
@@ -187,7 +187,7 @@ def make_root(package):
     following = block_of("installing.md", "nomad-lite node status").replace(" -f ", " -n 3 --no-pager ")
     assert "--no-pager" in following
     check.write_text(CHECK % {"following": following, "install": block_of("installing.md", "sudo ./nomad-lite install")})
-    install = re.search(r"sudo build/release.*", (ROOT / "README.md").read_text())[0]
+    install = re.search(r"sudo build/bin.*", (ROOT / "README.md").read_text())[0]
     (tree / "root/readme").write_text(README % {"readme": install + "\n" + commands("README.md", "mkdir site", "nomad-lite deploy")})
     check.chmod(0o755)
     (tree / "etc/systemd/system/check.service").write_text(UNIT)

@@ -450,6 +450,23 @@ def test_a_page_runs(page):
 
 
 @needs_namespaces
+def test_the_readme_runs_after_a_build_in_a_container():
+    """The machine has no toolchain. A stand-in for Docker prints its arguments, and leaves the tested program where the build would."""
+    before = f"""{MACHINE}
+mkdir tools engine; cp {ROOT}/run .; cp {ROOT}/tools/{{in_container,setup}} tools; ln -s /bin/false tools/check_toolchain; ln -s {ROOT}/examples .
+{writing("engine/docker", f'#!/bin/sh\necho docker "$@" >&2\nmkdir -p build/release/static\nln -sf {BINARY} build/release/static/nomad-lite\n')}
+chmod +x engine/docker
+exec 8< <(PATH=$PWD/engine:$PATH exec tools/in_container ./run)
+script=$!
+grep -m 1 'Press Ctrl-C' <&8
+"""
+    said = run_page(f"{ROOT}/README.md", before, "readlink $(type -P nomad-lite); kill $script; cat <&8")
+    for wanted in (r"docker build .*--target build ", r"docker run .* nomad-lite-build tools/release --program\n", "\n../release/static/nomad-lite\n", "\n300 3.txt\n"):
+        assert re.search(wanted, said), f"{wanted}\n{said}"
+    assert "--privileged" not in said
+
+
+@needs_namespaces
 def test_the_examples_start_on_an_installed_machine():
     """tests/e2e/jobs checks the examples' behavior. hello is for `./run`, and is tested with the page that enables its driver."""
     names = [os.path.basename(path) for path in sorted(glob.glob(f"{ROOT}/examples/*.nomad.hcl")) if not path.endswith("/hello.nomad.hcl")]
