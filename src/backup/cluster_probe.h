@@ -17,7 +17,7 @@ Result<bool> probe_cluster(
     drivers::OutputStore& store, const std::string& name, const std::function<void(Duration)>& sleep
 );
 
-/// The archiver's side. Version 0.3.0 knows no names, so an empty name on either side matches any.
+/// The archiver's side. An empty name on either side matches any.
 Result<void> answer_cluster_probe(drivers::OutputStore& store, const std::string& name);
 
 }  // namespace nl::backup

@@ -10,8 +10,8 @@
 
 namespace nl::jobspec {
 
-/// Marks the nodes that support these options. An older node would publish a service without them,
-/// and therefore without its password.
+/// Marks the nodes that support these options. Jobs that use them have a constraint on it, so every
+/// node reports it.
 inline constexpr std::string_view kPublishOptionsAttribute = "nomad.service_options";
 
 /// Returns the `publish` blocks of the group's services and of its tasks' services.

@@ -95,8 +95,7 @@ struct Allocation {
     bool has_deployment_status{};
     bool is_canary{};
     std::optional<bool> is_healthy{};
-    /// It worked until a user had it restarted or replaced, and has not worked since. Nodes up to
-    /// release 0.5.0 do not record this.
+    /// It worked until a user had it restarted or replaced, and has not worked since.
     bool has_unproven_restart{};
     Rollout rollout{};
     Replacement replacement{};

@@ -88,11 +88,11 @@ struct CallRequest {
     /// The state that a Pause call sets: "pause", "run" or "scheduled".
     std::string schedule_state;
     /// Logs: skip output written before this time, start this many lines before the end, and set
-    /// FileFrame::time. Older nodes ignore all three.
+    /// FileFrame::time.
     WallTime since{};
     std::optional<std::int64_t> tail_lines{};
     bool timestamps{};
-    /// Restart: do not wait for the tasks' shutdown delays. Older nodes never wait for them.
+    /// Restart: do not wait for the tasks' shutdown delays.
     bool no_shutdown_delay{};
     NL_FIELDS(
         CallRequest,

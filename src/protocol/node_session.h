@@ -46,7 +46,7 @@ struct NodeHello {
     /// status (ready).
     model::Node node;
     /// Random for each agent process, so that two machines with one node ID can be told apart.
-    /// Older agents send 0.
+    /// 0 means unknown.
     std::uint64_t process_id{};
     /// The agent has just started, as opposed to reconnecting.
     bool has_started{};

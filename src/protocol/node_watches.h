@@ -107,7 +107,7 @@ struct AllocAnswer {
     bool gone{};
     /// The node of `disk_from` if that is set, else of the allocation that the watch names.
     Uuid node_id;
-    /// False from older servers, which send none of the fields below.
+    /// True if the fields below are set.
     bool locates_data{};
     /// Describes the predecessor that is still stopping, unless `gone`.
     std::string waits_for;

@@ -9,8 +9,8 @@
 
 namespace nl::protocol {
 
-/// A node asks for the list by sending any session frame with this ID, which older servers ignore.
-/// Older nodes must not get the list unasked, because they take every frame for the leader's.
+/// A node asks for the list by sending any session frame with this ID. The servers never send the
+/// list unasked.
 inline constexpr std::uint64_t kAsksForServers = 1;
 inline constexpr const char* kServerListFrame = "servers";
 

@@ -1,6 +1,6 @@
 #pragma once
 // How the servers find and delete the outputs of whole jobs in the shared store, with two calls of
-// output_calls.h. Nodes of earlier releases reject both.
+// output_calls.h.
 //
 // - kOutputRead without a run returns one StoredJob for each job under the grant's prefix, which is
 //   "NAMESPACE/".

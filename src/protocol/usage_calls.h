@@ -7,8 +7,7 @@
 namespace nl::protocol {
 
 /// `path` is an encoded UsageQuery. The response items together are one encoded UsageReply. Errors:
-/// FailedPrecondition if the history is turned off. A node of an earlier release looks for an
-/// allocation instead, and fails with the reason UnknownAllocation.
+/// FailedPrecondition if the history is turned off.
 inline constexpr auto kUsageCall = static_cast<CallMethod>(90);
 
 inline constexpr Duration kUsageRetention = hours(14 * 24);

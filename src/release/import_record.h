@@ -8,7 +8,6 @@
 namespace nl::release {
 
 /// The record's entry "ITEM<NAME" has the hash of the value of NAME from which ITEM was built.
-/// Earlier releases take it for an item that no longer exists, and keep it.
 inline constexpr char kBuiltFrom = '<';
 
 /// The entry "ITEM!" identifies the last `var set` of the item: it has the value's hash, a period

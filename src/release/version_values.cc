@@ -52,7 +52,7 @@ StringMap items_for_version(const IndexedItems& stored, const IndexedItems& set)
         if (const auto current = out.find(name); current != out.end()) {
             const std::string hash = hash_of_value(current->second);
             const std::string mark = entry_or_empty(record, mark_key);
-            // The web interface and earlier releases change a value without a mark.
+            // The web interface changes a value without a mark, and old records have none.
             const bool has_live_mark = !mark.empty() && !mark.starts_with(kSuperseded);
             if (!mark.starts_with(hash) && (hash != imported || has_live_mark)) {
                 record[mark_key] = fmt::format("{}.{}", hash, stored.index);

@@ -8,7 +8,7 @@
 //     urlprefix-:5432 proto=tcp               a port
 //
 // `publish` blocks generate the third form, because fabio's tags match string prefixes. Its option
-// has no effect in fabio, or in earlier releases, which always match complete segments.
+// has no effect in fabio.
 //
 // An unknown option makes the tag invalid, because it may be an access restriction.
 
@@ -37,8 +37,8 @@ struct Route {
     std::int64_t port{};
     /// An optional prefix to remove from the path before forwarding.
     std::string strip{};
-    /// A 1-based index into InstanceInfo::options, or 0. Older agents do not know this tag option,
-    /// so they do not publish the route without its access rules.
+    /// A 1-based index into InstanceInfo::options, or 0. A reader that does not know this tag
+    /// option leaves the route out, instead of publishing it without its access rules.
     std::size_t options{};
 
     friend auto operator<=>(const Route&, const Route&) = default;

@@ -213,7 +213,7 @@ std::string pending_reason(std::string_view waits_for, std::string_view pinned_b
     if (!pinned_by.empty()) {
         return pinned_by == "program" ? "ProgramNotShared" : "DirectoryNotShared";
     }
-    // The queue's phrases are a released interface, so older servers have them too.
+    // The queue's phrases are a released interface, so they do not change.
     constexpr std::array<std::pair<std::string_view, std::string_view>, 7> kReasons{{
         {"room that is kept for the service", "ReservedForService"},
         {"its namespace's quota", "AssociationResourceLimit"},

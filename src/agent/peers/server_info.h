@@ -24,10 +24,10 @@ struct ServerInfo {
     std::uint64_t feature_level{0};
     /// The port for joins, or 0 if unknown.
     std::uint64_t serf_port{0};
-    /// The commit that the program was built from. Version 0.1.0 does not report it.
+    /// The commit that the program was built from. It is empty in entries of 0.1.0.
     std::string revision{};
-    /// When the server began to run this program, in nanoseconds since the Unix epoch. Version
-    /// 0.2.0 does not report it.
+    /// When the server began to run this program, in nanoseconds since the Unix epoch. Entries
+    /// of 0.2.0 and before lack it.
     std::int64_t upgrade_time{};
     NL_FIELDS(
         ServerInfo,

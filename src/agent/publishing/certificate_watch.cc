@@ -222,7 +222,7 @@ Result<void> CertificateWatch::read_variables() {
             listed.emplace(text_at(*stub, {"Path"}), int_at(*stub, {"ModifyIndex"}));
         }
     }
-    // Older servers ignore `modified_after`, and send no checksum.
+    // A response without a checksum is the whole list.
     const std::string checksum = is_full ? "" : response_header(response, "X-Nomad-Index-Sum");
     if (checksum.empty()) {
         std::erase_if(from_variables_, [&](const auto& one) {

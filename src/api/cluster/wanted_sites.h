@@ -7,7 +7,7 @@ namespace nl::api {
 
 /// The member of that response with the jobs in maintenance mode. No namespace has this name.
 inline constexpr const char* kMaintenanceMember = "/maintenance";
-/// The node attribute with the revision that its load balancer has. Older nodes lack it.
+/// The node attribute with the revision that its load balancer has.
 inline constexpr const char* kMaintenanceAttribute = "unique.publish.maintenance";
 inline constexpr const char* kNoMaintenance = "none";
 

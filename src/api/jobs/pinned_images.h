@@ -1,7 +1,7 @@
 #pragma once
 // Keeps a job from starting another image than the one that `deploy` released. A node that lacks a
 // pinned image runs whatever its tag names now. The command line makes the same check before it
-// sends a request, for older servers, and also pulls the images that a digest names.
+// sends a request, and also pulls the images that a digest names.
 
 #include "api/context.h"
 #include "api/outcome.h"

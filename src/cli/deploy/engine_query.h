@@ -10,7 +10,6 @@
 namespace nl::cli {
 
 /// Returns the answers in `Nodes`, and in `HostVolumes` the queried volumes that the namespace has.
-/// There are no answers from servers and nodes of earlier releases.
 Result<Value> ask_engines(Api& api, const std::string& job, Value::Map query);
 
 /// Returns a map option of a task's driver, which is a list of maps if it was written as a block.

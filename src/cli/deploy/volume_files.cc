@@ -294,7 +294,7 @@ public:
             return before;
         }
         const auto volume = read_volume_contents(api_, job_, use.volume, merge.all_paths());
-        // An empty volume takes all files, and so does that of a node of an earlier release.
+        // An empty volume takes all files, and so does a new one that cannot be read.
         if (volume ? Doc(*volume)["Entries"].integer() <= 1
                    : before.empty() && !is_temporary(volume.error())) {
             return upload(path, *files, local);
@@ -348,7 +348,7 @@ private:
                 continue;
             }
             const std::string volume = group["Volumes"][mount["Volume"].text()]["Source"].text();
-            // Nodes of earlier releases cannot be asked, but they follow the same rule.
+            // A node that cannot be asked follows the same rule.
             NL_TRY(
                 const Value found,
                 or_empty_if_rejected(read_volume_contents(api_, job_, volume, {"file", "original"}))

@@ -36,7 +36,7 @@ std::optional<bool> optional_flag(Doc flag) {
 }
 
 bool is_template_failure(Doc event) {
-    // Nodes up to release 0.4.0 do not set the detail.
+    // Events that were stored before 0.5.0 lack the detail.
     return event["Details"][model::kTemplateFailedDetail].text() == "true" ||
            event["KillReason"].text().starts_with("Template failed");
 }

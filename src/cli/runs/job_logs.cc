@@ -114,7 +114,7 @@ private:
 
     /// Of a batch job, only the latest run counts, and its items are named by their inputs.
     void load_failed_items(Doc allocs) {
-        // Services and servers of earlier releases have no items.
+        // Services have no items.
         const auto answer = decode_response<model::JobItems>(api_.get({"job", job_, "items"}));
         if (!answer) {
             note_failure(answer.error());

@@ -97,7 +97,7 @@ std::string top_of_file_system(const std::string& directory) {
     return top.string();
 }
 
-/// Options that are not used are left out, because nodes of earlier releases would reject them.
+/// Options that are not used are left out, because a node rejects those that it lacks.
 void add_optional_config(const HereOptions& options, Value::Map& config) {
     for (const auto& [key, text] :
          {std::pair("stdin_file", options.files.in),

@@ -38,7 +38,7 @@ bool is_result(Doc file) {
            file["Name"].text() != model::kOutputSummary;
 }
 
-/// Older nodes store neither attribute, and some file systems take neither.
+/// Old outputs have neither attribute, and some file systems take neither.
 void apply_stored_attributes(Doc stored, const std::string& path) {
     if (struct stat file{}; stored["Executable"].flag() && ::stat(path.c_str(), &file) == 0) {
         // Those whom the umask lets read the file may also run it.

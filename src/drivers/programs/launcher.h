@@ -25,7 +25,7 @@ inline constexpr const char* kGroups = "NL_GROUPS";
 inline constexpr const char* kCurrentGroup = "NL_CURRENT_GROUP";
 inline constexpr const char* kDirectory = "NL_DIRECTORY";
 /// The directory's io::DirectoryIdentity on the submitter's node, as two numbers. " on " and its
-/// io::FileSystemIdentity may follow, which launchers of earlier releases ignore.
+/// io::FileSystemIdentity may follow.
 inline constexpr const char* kDirectoryIdentity = "NL_DIRECTORY_IDENTITY";
 /// A file whose presence proves that this node shares the directory's file system, or "".
 inline constexpr const char* kProof = "NL_PROOF";

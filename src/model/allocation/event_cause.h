@@ -1,6 +1,6 @@
 #pragma once
 // Stores a FailureCause in a task event, as Details["failure_cause"]. Details is a free-form map in
-// Nomad's API and in every released version, so older servers store the entry and ignore it.
+// Nomad's API, so its clients accept the entry.
 
 #include "base/failure_cause.h"
 #include "model/allocation/task_state.h"

@@ -5,8 +5,8 @@
 
 namespace nl::model {
 
-/// Returns the facts that one of the allocation's tasks carries. Nodes of release 0.2.0, and
-/// servers below feature level 10, have only task events; the facts are then recovered from those.
+/// Returns the facts that one of the allocation's tasks carries. States that were stored below
+/// feature level 10 have only task events; the facts are then recovered from those.
 HandoverFacts handover_of(const Map<TaskState>& tasks);
 
 }  // namespace nl::model

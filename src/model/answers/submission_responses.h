@@ -35,7 +35,7 @@ struct SubmitterNode {
     bool shares_cores{};
     /// The node and the cluster support the options of feature level 12.
     bool has_item_options{};
-    /// What the node's services leave to batch work. Older servers do not report the disk.
+    /// What the node's services leave to batch work.
     std::int64_t free_cores{};
     std::int64_t free_memory_mb{};
     std::optional<std::int64_t> free_disk_mb{};
@@ -44,7 +44,7 @@ struct SubmitterNode {
     bool has_item_rows{};
     /// The node and the cluster support the options of kProofsAttribute.
     bool has_proofs{};
-    /// What batch work holds. These four are missing from older servers.
+    /// What batch work holds.
     std::optional<std::int64_t> used_millicores{};
     std::int64_t used_memory_mb{};
     /// By model: the GPUs that services or batch work hold, and those that no service holds and

@@ -10,7 +10,7 @@ inline constexpr const char* kSubmittedMeta = "nomad_lite_submit";
 inline constexpr const char* kSubmittedToWait = "wait";
 inline constexpr const char* kSubmittedDetached = "detach";
 
-/// The key in the job's meta that has the default `max_parallel`, which older servers apply. While
+/// The key in the job's meta that has the default `max_parallel` of its submission. While
 /// the group has that value, the limit is one item for each core of the eligible nodes. Removing
 /// the key would restart the running items, so a note makes that value explicit.
 inline constexpr const char* kDefaultParallelMeta = "nomad_lite_default_parallel";

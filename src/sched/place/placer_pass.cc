@@ -73,7 +73,7 @@ Spread Placer::make_spread(const model::Job& job, const model::TaskGroup& group,
         }
     }
     const std::uint32_t n = candidates_.size();
-    // The block that `job submit` writes for older servers has the nodes of the submission's time.
+    // The block that `job submit` writes has the nodes of the submission's time.
     static const model::Spread kByNode{.attribute = "${node.unique.id}"};
     const bool follows_cores =
         n > 1 && runs_one_item_per_core(snapshot_, job) && !has_affinities(job, group) &&

@@ -42,7 +42,7 @@ inline std::string encode_service_details(const AgentServiceDetails& details) {
     return base64_encode(encode(details));
 }
 
-/// Returns empty details for a registration from an older agent.
+/// Returns empty details for a registration that has none.
 inline AgentServiceDetails decode_service_details(const std::string& text) {
     return decode<AgentServiceDetails>(base64_decode(text).value_or(""))
         .value_or(AgentServiceDetails{});

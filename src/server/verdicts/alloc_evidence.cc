@@ -184,7 +184,7 @@ std::optional<WallTime> fails_until(const AllocView& alloc, const TaskState& tas
         return WallTime{};
     }
     if (!has_failures(task)) {
-        // Older nodes do not report failure history.
+        // States that earlier releases stored have no failure history.
         const bool waits = task.state == "pending" && !task.events.empty() &&
                            task.events.back().type == "Restarting" &&
                            task.events.back().start_delay > 0;

@@ -36,8 +36,7 @@ std::optional<Evidence> failing_check_of(
     WallTime now
 );
 
-/// Returns when an unhealthy instance counts as failing without a reported reason. Older nodes
-/// report none.
+/// Returns when an unhealthy instance counts as failing without a reported reason.
 WallTime pending_until(const state::AllocView& alloc);
 
 }  // namespace nl::server::verdicts

@@ -101,7 +101,7 @@ void record_item(Applying& a, const AllocRow* old, const AllocView& alloc) {
     } else if (alloc.desired_description() == model::kItemRequeued) {
         record.outcome = model::ItemOutcome::Stopped;
     }
-    // Servers of earlier releases drop it, and all must store the same.
+    // An entry from below that level must be applied as it was then, which dropped it.
     if (feature_level(tables) < kStdoutBytesLevel) {
         record.stdout_bytes.reset();
     }

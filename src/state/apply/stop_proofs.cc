@@ -87,7 +87,7 @@ void prove_failed_allocs_of(Applying& a, const Uuid& node) {
             failed.push_back(alloc.row());
         }
     }
-    // The indexes stay as they are, because older servers do not change these rows.
+    // The indexes stay as they are, so that old entries give the state that they gave before.
     for (AllocRow& row : failed) {
         prove_by_loss(row);
         const Slot slot = a.tables().allocs.slot_of<AllocById>({row.id});

@@ -59,7 +59,7 @@ void keep_values(Applying& a, const model::AllocStatus& report, const AllocRow& 
 }
 
 /// Returns true if the node reported this health before it learned that an update in place has
-/// moved the allocation to a new deployment. Nodes of earlier releases name no job version.
+/// moved the allocation to a new deployment. Reports in old log entries name no job version.
 bool is_health_outdated(const Applying& a, const model::AllocStatus& report, const AllocRow& row) {
     const Index judged = report.deployment_status->modify_index;
     if (judged == Index{} || judged == row.origin->share->job->job_modify_index ||
@@ -133,7 +133,7 @@ void cancel_unused_follow_up(Applying& a, const Uuid& id) {
     a.put_eval(std::move(canceled));
 }
 
-/// Servers of earlier releases drop the usage, and all must store the same.
+/// An entry from below that level must be applied as it was then, which dropped the usage.
 PackedStates packed_for_level(const Applying& a, const Map<model::TaskState>& reported) {
     if (feature_level(a.tables()) >= kItemRecordsLevel) {
         return PackedStates(reported);

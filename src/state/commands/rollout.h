@@ -1,6 +1,5 @@
 #pragma once
-// The command that permits allocations to apply changed templates (model/allocation/rollout.h). It
-// requires feature level 5 (state/features.h); nodes report no pending changes before that.
+// The command that permits allocations to apply changed templates (model/allocation/rollout.h).
 
 #include "base/uuid.h"
 #include "state/command.h"

@@ -1,5 +1,5 @@
 #pragma once
-// Carries allocations' trace contexts in a trailing frame field, which older nodes skip
+// Carries allocations' trace contexts in a trailing frame field, which a reader may skip
 // (docs/formats/codec.md).
 
 #include "protocol/node_session.h"

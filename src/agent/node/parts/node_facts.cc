@@ -21,7 +21,7 @@
 namespace nl::agent {
 namespace {
 
-/// In the state directory. Earlier releases ignore it.
+/// In the state directory.
 constexpr const char* kCardInventoryFile = "/gpus";
 
 std::vector<std::string> denied_fingerprints(const ClientConfig& config) {
