@@ -10,8 +10,7 @@ set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(NL_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize= takes them; empty for none")
 option(NL_PURE_ONLY "Build only the modules that need no third-party runtime (the check tree)" OFF)
 option(NL_UNITY "Compile the files of a module in groups: half the time for everything, some more for one changed file" ON)
-# Debian's GCC 12 remains the cross compiler for the other architecture's release (cmake/static-toolchain.cmake).
-if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16 AND NOT CMAKE_CROSSCOMPILING)
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
   message(FATAL_ERROR "The build needs GCC 16, but ${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_VERSION}. Run tools/check_toolchain, and remove ${CMAKE_BINARY_DIR}.")
 endif()
 # Clang would take the standard library of Debian's older GCC.
@@ -65,7 +64,7 @@ add_compile_options(-fPIE)
 add_compile_options(-ffp-contract=off -fno-omit-frame-pointer -ffile-prefix-map=${CMAKE_SOURCE_DIR}=.)
 # The agent runs as root and parses what the network sends it, so a memory error must stop the process instead of corrupting it.
 add_compile_options(-fstack-protector-strong -fstack-clash-protection
-  $<IF:$<STREQUAL:${CMAKE_SYSTEM_PROCESSOR},aarch64>,-mbranch-protection=standard,-fcf-protection=full>)
+  $<IF:$<STREQUAL:${CMAKE_SYSTEM_PROCESSOR},aarch64>,-mbranch-protection=standard$<SEMICOLON>-fsigned-char,-fcf-protection=full>)
 # The sanitizers replace the functions that _FORTIFY_SOURCE would call, and it has no effect without optimization.
 if(NOT NL_SANITIZE)
   add_compile_definitions($<$<CONFIG:Release>:_FORTIFY_SOURCE=2>)

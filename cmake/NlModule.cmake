@@ -14,7 +14,7 @@ function(nl_warnings target)
   endif()
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic -Wconversion -Wsign-conversion -Wshadow -Wold-style-cast
     -Wnon-virtual-dtor -Woverloaded-virtual -Wswitch-enum -Wduplicated-cond -Wlogical-op -Wextra-semi -Wno-missing-field-initializers
-    # GCC 12 takes variants and what was moved out of a std::expected for uninitialised (its bug 105562).
+    # GCC takes variants and what was moved out of a std::expected for uninitialised (its bug 105562).
     -Wno-maybe-uninitialized)
   if(NL_WERROR)
     # The others come from the optimiser, so they come and go with the files that are compiled together.

@@ -1,4 +1,4 @@
-# Compiles for NL_ARCHITECTURE (amd64 or arm64) against the packages that tools/static_libraries.py has unpacked.
+# Compiles the libraries that tools/static_libraries.py builds from Debian's sources, with Debian's compiler, against the packages that it has unpacked.
 list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES NL_ARCHITECTURE)
 set(CMAKE_SYSTEM_NAME Linux)
 if(NL_ARCHITECTURE STREQUAL arm64)

@@ -6,7 +6,6 @@ from pathlib import Path
 
 from static_libraries import ROOT, private_apt, run
 
-ARCHIVE_NAME = "nomad-lite-sources.tar"
 INSTRUCTIONS = """The nomad-lite binary is statically linked with libraries under the GNU Lesser General Public License.
 You may modify them and link the binary again.
 
@@ -23,6 +22,10 @@ The new binary is build/release/static/nomad-lite.
 """
 
 
+def archive_name(architecture: str) -> str:
+    return f"nomad-lite-sources-{architecture}.tar"
+
+
 def download_sources(libraries: Path, destination: Path) -> None:
     """Downloads the source packages for a directory that static_libraries.prepare() filled."""
     apt = private_apt(libraries / "apt", libraries.name)
@@ -34,15 +37,15 @@ def download_sources(libraries: Path, destination: Path) -> None:
             run(*apt, "source", "--download-only", "--only-source", source, cwd=destination)
 
 
-def write_archive(library_directories: list[Path], out: Path) -> Path:
-    """Writes a reproducible archive for all architectures of a release, and returns its path."""
+def write_archive(libraries: Path, out: Path) -> Path:
+    """Writes a reproducible archive for the libraries of one architecture, and returns its path."""
+    archive = out / archive_name(libraries.name)
     with tempfile.TemporaryDirectory(prefix="nomad-lite-sources.") as temporary:
         root = Path(temporary) / "nomad-lite-sources"
         (root / "debian").mkdir(parents=True)
-        for libraries in library_directories:
-            download_sources(libraries, root / "debian")
+        download_sources(libraries, root / "debian")
         (root / "README").write_text(INSTRUCTIONS)
         run("git", "archive", "--prefix=nomad-lite/", "--output", root / "nomad-lite.tar.gz", "HEAD", cwd=ROOT)
-        run("tar", "--create", "--file", out / ARCHIVE_NAME, "--sort=name", f"--mtime=@{os.environ['SOURCE_DATE_EPOCH']}",
+        run("tar", "--create", "--file", archive, "--sort=name", f"--mtime=@{os.environ['SOURCE_DATE_EPOCH']}",
             "--owner=0", "--group=0", "--numeric-owner", "--directory", temporary, root.name)
-    return out / ARCHIVE_NAME
+    return archive

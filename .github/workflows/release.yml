@@ -7,8 +7,23 @@ permissions:
 jobs:
   test:
     uses: ./.github/workflows/ci.yml
-  release:
+  arm64:
     needs: test
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: tools/in_container sh -c 'tools/release -o build/out && tests/package/check_release.py build/out empty bookworm trixie'
+      # The next job signs these files with the real key.
+      - uses: actions/upload-artifact@v4
+        with:
+          name: arm64
+          path: build/out/nomad-lite*
+  release:
+    needs: arm64
     permissions:
       contents: write
     runs-on: ubuntu-24.04
@@ -18,6 +33,10 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: arm64
+          path: build/out
       - name: Build and sign
         env:
           RELEASE_KEY: ${{ secrets.RELEASE_KEY }}
