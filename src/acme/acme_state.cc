@@ -28,7 +28,11 @@ void AcmeState::set_variable(const std::string& path, Index index, const StringM
     erase_variable(path);
     indexes_[path] = index;
     if (path == kSettingsPath) {
-        settings_ = stored_settings(items);
+        if (auto settings = stored_settings(items)) {
+            settings_ = std::move(*settings);
+        } else {
+            settings_problem_ = settings.error().message;
+        }
         settings_digest_ = hex_encode(crypto::sha256(item_of(items, "settings")).substr(0, 8));
     } else if (path == kAccountPath) {
         account_ = read_account(items);
@@ -58,6 +62,7 @@ void AcmeState::erase_variable(const std::string& path) {
     certificates_.erase(path);
     if (path == kSettingsPath) {
         settings_ = {};
+        settings_problem_.clear();
         settings_digest_.clear();
     } else if (path == kAccountPath) {
         account_ = {};
@@ -208,6 +213,9 @@ WallTime AcmeState::due_at(const NameRecord& record) const {
 }
 
 std::string AcmeState::obstacle(const std::string& name) const {
+    if (!settings_problem_.empty()) {
+        return settings_problem_;
+    }
     if (!settings_.is_on) {
         return "certificate ordering is not enabled: run nomad-lite operator publishing apply";
     }

@@ -77,6 +77,8 @@ public:
     /// Returns the variable's modify index, or zero if it does not exist.
     Index index_of(std::string_view path) const;
     const Settings& settings() const { return settings_; }
+    /// Says why the stored settings cannot be used, or is "". Nothing may be done with them then.
+    const std::string& settings_problem() const { return settings_problem_; }
     const std::string& settings_digest() const { return settings_digest_; }
     const Account& account() const { return account_; }
     /// The account key's JWK and thumbprint, or null and "" without a key.
@@ -135,6 +137,7 @@ private:
     Keys* keys_;
     Map<Index> indexes_;
     Settings settings_;
+    std::string settings_problem_;
     std::string settings_digest_;
     Account account_;
     Value web_key_;

@@ -25,6 +25,10 @@ CertificateRenewer& Orders::renewer_for(const std::string& name) {
 Effects Orders::advance(WallTime now) {
     shared_.now = now;
     const AcmeState& acme_state = shared_.acme_state;
+    // Without its domain, a name would count as unpublished, and lose its certificate.
+    if (!acme_state.settings_problem().empty()) {
+        return {};
+    }
     if (acme_state.index_of(kSettingsPath) != Index{}) {
         for (const auto& [name, wanted] : acme_state.wanted()) {
             renewer_for(name);

@@ -385,6 +385,22 @@ TEST(Orders, ANameThatIsGoneIsNotRenewedAndForgottenInTheEnd) {
     EXPECT_TRUE(cluster.variable(record_path(kShop)).empty());
 }
 
+TEST(Orders, InvalidStoredSettingsAreReportedAndCostNoCertificate) {
+    SimulatedCluster cluster(1);
+    cluster.publish(kShop);
+    cluster.changed();
+    cluster.run(minutes(1));
+    cluster.settings.email = "a b";
+    cluster.changed();
+    cluster.run(kDay * 100);
+    EXPECT_THAT(cluster.status(kShop).problem, HasSubstr("settings for publishing are invalid"));
+    EXPECT_FALSE(cluster.variable(certificate_path(kShop)).empty());
+    cluster.settings.email.clear();
+    cluster.changed();
+    cluster.run(minutes(1));
+    EXPECT_EQ(cluster.first.orders.size(), 2U);
+}
+
 TEST(Orders, TheSameKeyFindsAForgottenAccountAgain) {
     SimulatedCluster cluster(1);
     cluster.publish(kShop);

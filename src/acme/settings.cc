@@ -254,9 +254,17 @@ StringMap items_of(const Settings& settings) {
     return {{"settings", wire::write_json(value_of(settings, Secrets::With))}};
 }
 
-Settings stored_settings(const StringMap& items) {
-    const Value object = wire::parse_json(item_of(items, "settings")).value_or(Value());
-    return read_settings(object).value_or(Settings{});
+Result<Settings> stored_settings(const StringMap& items) {
+    auto out = wire::parse_json(item_of(items, "settings")).and_then(read_settings);
+    if (!out) {
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "the stored settings for publishing are invalid ({}): store them again with nomad-lite "
+            "operator publishing apply",
+            out.error().message
+        );
+    }
+    return out;
 }
 
 }  // namespace nl::acme

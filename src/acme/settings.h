@@ -52,7 +52,7 @@ enum class Secrets : unsigned char { Without, With };
 Value value_of(const Settings& settings, Secrets secrets);
 
 StringMap items_of(const Settings& settings);
-/// Decodes the settings from a variable's items. Returns empty settings if the items are invalid.
-Settings stored_settings(const StringMap& items);
+/// Decodes the settings from a variable's items. Errors: FailedPrecondition, with the repair.
+Result<Settings> stored_settings(const StringMap& items);
 
 }  // namespace nl::acme

@@ -464,7 +464,8 @@ int run_server(const ServerArgs& args) {
                 .cert_file = args.cert,
                 .key_file = args.key,
                 .require_client_certificate = !args.ca_cert.empty(),
-                .expected_name = "nomad-lite-cluster"
+                .expected_name = "nomad-lite-cluster",
+                .live = true
             };
         }
         // With TLS the port may face the network, without it stays on loopback unless the

@@ -68,7 +68,7 @@ public:
     SimNode(const SimulatedNodes::Options& plan, SimulatedNodes::Totals& totals, model::Node node)
         : plan_(plan), totals_(totals), node_(std::move(node)) {}
 
-    Result<void> start(const std::shared_ptr<io::SharedConnections>& shared) {
+    Result<void> start() {
         io::NodeClient::Handlers handlers;
         handlers.on_connect = [this](const std::string&) { on_connect(); };
         handlers.on_frame = [this](io::Frame frame) { on_frame(frame); };
@@ -76,7 +76,7 @@ public:
         NL_TRY(
             client_,
             io::NodeClient::start(
-                {.servers = plan_.servers, .tls = {}, .shared = shared}, std::move(handlers)
+                {.servers = plan_.servers, .tls = {}}, std::move(handlers)
             )
         );
         is_started_.store(true, std::memory_order_release);
@@ -269,7 +269,7 @@ private:
 };
 
 SimulatedNodes::SimulatedNodes(Options options)
-    : options_(std::move(options)), rng_(options_.seed), shared_(io::share_connections()) {
+    : options_(std::move(options)), rng_(options_.seed) {
     nodes_.reserve(options_.count);
 }
 
@@ -282,7 +282,7 @@ Result<void> SimulatedNodes::tick() {
         nodes_.push_back(
             std::make_unique<SimNode>(options_, totals_, describe(options_, nodes_.size(), rng_))
         );
-        NL_TRY_VOID(nodes_.back()->start(shared_));
+        NL_TRY_VOID(nodes_.back()->start());
     }
     const Instant now = io::now();
     for (const auto& node : nodes_) {

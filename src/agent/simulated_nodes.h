@@ -2,7 +2,6 @@
 // Simulated nodes: each has a stream of its own to the servers and speaks the protocol that real
 // clients speak, so that servers, scheduler and log see a cluster of any size; only the tasks are
 // mock ones, which run as soon as they are wanted and end when they are told to, or after a while.
-// Up to io::kStreamsPerConnection of them share a connection.
 //
 // The owner calls tick() a few times a second from one thread; totals() may be read on any.
 
@@ -67,7 +66,6 @@ private:
     Options options_;
     Totals totals_;
     Rng rng_;
-    std::shared_ptr<io::SharedConnections> shared_;
     std::vector<std::unique_ptr<SimNode>> nodes_;
 };
 

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/letters.h"
+#include "crypto/openssl_ptr.h"
 #include "io/certificates.h"
 #include "io/clock.h"
 
@@ -91,7 +92,7 @@ struct Certificates::Set {
 
 namespace {
 
-using ContextHandle = std::unique_ptr<SSL_CTX, io::peer::SslFree>;
+using ContextHandle = crypto::OpensslPtr<SSL_CTX>;
 
 /// A client that offers only other protocols than HTTP gets an alert, so that it does not
 /// misinterpret the response (RFC 7301 3.2).

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/fields.h"
 #include "base/time.h"
+#include "crypto/openssl_ptr.h"
 #include "io/peer/tls_identity.h"
 
 #include <cstdint>
@@ -62,7 +63,7 @@ public:
 
 private:
     struct Set;
-    using Context = std::unique_ptr<SSL_CTX, io::peer::SslFree>;
+    using Context = crypto::OpensslPtr<SSL_CTX>;
 
     static int choose(SSL* ssl, int* alert, void* self);
 

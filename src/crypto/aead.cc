@@ -1,6 +1,7 @@
 #include "crypto/aead.h"
 
 #include "base/check.h"
+#include "crypto/openssl_ptr.h"
 
 #include <openssl/evp.h>
 
@@ -9,7 +10,7 @@
 namespace nl::crypto {
 namespace {
 
-using Cipher = std::unique_ptr<EVP_CIPHER_CTX, decltype(&EVP_CIPHER_CTX_free)>;
+using Cipher = OpensslPtr<EVP_CIPHER_CTX>;
 
 const unsigned char* in(BytesView data) {
     return reinterpret_cast<const unsigned char*>(data.data());
@@ -20,7 +21,7 @@ const unsigned char* in(BytesView data) {
 Bytes seal(BytesView key, BytesView nonce, BytesView bound, BytesView plain) {
     NL_ASSERT(key.size() == kAeadKeyBytes);
     NL_ASSERT(nonce.size() == kAeadNonceBytes);
-    const Cipher cipher(EVP_CIPHER_CTX_new(), &EVP_CIPHER_CTX_free);
+    const Cipher cipher(EVP_CIPHER_CTX_new());
     Bytes sealed(nonce);
     sealed.resize(kAeadNonceBytes + plain.size() + kAeadTagBytes);
     auto* to = reinterpret_cast<unsigned char*>(sealed.data()) + kAeadNonceBytes;
@@ -58,7 +59,7 @@ Result<Bytes> open(BytesView key, BytesView bound, BytesView sealed) {
     }
     const std::size_t plain_size = sealed.size() - kAeadNonceBytes - kAeadTagBytes;
     const unsigned char* from = in(sealed) + kAeadNonceBytes;
-    const Cipher cipher(EVP_CIPHER_CTX_new(), &EVP_CIPHER_CTX_free);
+    const Cipher cipher(EVP_CIPHER_CTX_new());
     Bytes plain(plain_size, '\0');
     Bytes tag(sealed.substr(sealed.size() - kAeadTagBytes));
     auto* to = reinterpret_cast<unsigned char*>(plain.data());

@@ -1,5 +1,7 @@
 #include "crypto/certificate.h"
 
+#include "crypto/openssl_ptr.h"
+
 #include <openssl/bio.h>
 #include <openssl/pem.h>
 #include <openssl/x509.h>
@@ -14,15 +16,9 @@ namespace {
 
 constexpr std::int64_t kSecondsADay = 86'400;
 
-struct CertificateDeleter {
-    void operator()(ASN1_TIME* held) const { ASN1_TIME_free(held); }
-    void operator()(BIO* held) const { BIO_free(held); }
-    void operator()(X509* held) const { X509_free(held); }
-};
-
 /// Computes the difference from the epoch, to avoid time zone conversion.
 std::optional<WallTime> wall_time_of(const ASN1_TIME* at) {
-    const std::unique_ptr<ASN1_TIME, CertificateDeleter> epoch(ASN1_TIME_set(nullptr, 0));
+    const OpensslPtr<ASN1_TIME> epoch(ASN1_TIME_set(nullptr, 0));
     int days = 0;
     int rest = 0;
     if (epoch == nullptr || ASN1_TIME_diff(&days, &rest, epoch.get(), at) != 1) {
@@ -34,10 +30,8 @@ std::optional<WallTime> wall_time_of(const ASN1_TIME* at) {
 }  // namespace
 
 Result<CertificateFacts> certificate_facts(BytesView pem) {
-    const std::unique_ptr<BIO, CertificateDeleter> source(
-        BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size()))
-    );
-    const std::unique_ptr<X509, CertificateDeleter> certificate(
+    const OpensslPtr<BIO> source(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
+    const OpensslPtr<X509> certificate(
         source == nullptr ? nullptr : PEM_read_bio_X509(source.get(), nullptr, nullptr, nullptr)
     );
     if (certificate == nullptr) {

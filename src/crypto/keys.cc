@@ -1,6 +1,7 @@
 #include "crypto/keys.h"
 
 #include "base/check.h"
+#include "crypto/openssl_ptr.h"
 
 #include <openssl/bn.h>
 #include <openssl/core_names.h>
@@ -13,17 +14,10 @@
 namespace nl::crypto {
 namespace {
 
-template <auto Free>
-struct Freeing {
-    template <class T>
-    void operator()(T* held) const {
-        Free(held);
-    }
-};
-using Key = std::unique_ptr<EVP_PKEY, Freeing<EVP_PKEY_free>>;
-using KeyContext = std::unique_ptr<EVP_PKEY_CTX, Freeing<EVP_PKEY_CTX_free>>;
-using Digest = std::unique_ptr<EVP_MD_CTX, Freeing<EVP_MD_CTX_free>>;
-using Number = std::unique_ptr<BIGNUM, Freeing<BN_free>>;
+using Key = OpensslPtr<EVP_PKEY>;
+using KeyContext = OpensslPtr<EVP_PKEY_CTX>;
+using Digest = OpensslPtr<EVP_MD_CTX>;
+using Number = OpensslPtr<BIGNUM>;
 
 const unsigned char* in(BytesView data) {
     return reinterpret_cast<const unsigned char*>(data.data());
@@ -155,10 +149,10 @@ bool rsa_verify(const RsaPublic& public_key, BytesView message, BytesView signat
     };
     const Number n = number(public_key.modulus);
     const Number e = number(public_key.exponent);
-    const std::unique_ptr<OSSL_PARAM_BLD, Freeing<OSSL_PARAM_BLD_free>> build(OSSL_PARAM_BLD_new());
+    const OpensslPtr<OSSL_PARAM_BLD> build(OSSL_PARAM_BLD_new());
     NL_ASSERT(OSSL_PARAM_BLD_push_BN(build.get(), OSSL_PKEY_PARAM_RSA_N, n.get()) == 1);
     NL_ASSERT(OSSL_PARAM_BLD_push_BN(build.get(), OSSL_PKEY_PARAM_RSA_E, e.get()) == 1);
-    const std::unique_ptr<OSSL_PARAM, Freeing<OSSL_PARAM_free>> params(
+    const OpensslPtr<OSSL_PARAM> params(
         OSSL_PARAM_BLD_to_param(build.get())
     );
     const KeyContext maker(EVP_PKEY_CTX_new_from_name(nullptr, "RSA", nullptr));

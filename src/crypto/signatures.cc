@@ -1,6 +1,7 @@
 #include "crypto/signatures.h"
 
 #include "base/check.h"
+#include "crypto/openssl_ptr.h"
 
 #include <openssl/bn.h>
 #include <openssl/core_names.h>
@@ -23,21 +24,14 @@
 namespace nl::crypto {
 namespace {
 
-template <auto Free>
-struct FreedBy {
-    template <class T>
-    void operator()(T* held) const {
-        Free(held);
-    }
-};
-using EvpKey = std::unique_ptr<EVP_PKEY, FreedBy<EVP_PKEY_free>>;
-using EvpKeyContext = std::unique_ptr<EVP_PKEY_CTX, FreedBy<EVP_PKEY_CTX_free>>;
-using EvpDigest = std::unique_ptr<EVP_MD_CTX, FreedBy<EVP_MD_CTX_free>>;
-using BigNumber = std::unique_ptr<BIGNUM, FreedBy<BN_free>>;
-using MemoryText = std::unique_ptr<BIO, FreedBy<BIO_free>>;
-using X509Certificate = std::unique_ptr<X509, FreedBy<X509_free>>;
-using ParamBuild = std::unique_ptr<OSSL_PARAM_BLD, FreedBy<OSSL_PARAM_BLD_free>>;
-using Params = std::unique_ptr<OSSL_PARAM, FreedBy<OSSL_PARAM_free>>;
+using EvpKey = OpensslPtr<EVP_PKEY>;
+using EvpKeyContext = OpensslPtr<EVP_PKEY_CTX>;
+using EvpDigest = OpensslPtr<EVP_MD_CTX>;
+using BigNumber = OpensslPtr<BIGNUM>;
+using MemoryText = OpensslPtr<BIO>;
+using X509Certificate = OpensslPtr<X509>;
+using ParamBuild = OpensslPtr<OSSL_PARAM_BLD>;
+using Params = OpensslPtr<OSSL_PARAM>;
 
 /// Shorter RSA keys are insecure and are rejected.
 constexpr int kRsaBitsMin = 1024;
@@ -181,7 +175,7 @@ Bytes ecdsa_structure(BytesView signature, std::size_t half) {
     if (signature.size() != 2 * half) {
         return {};
     }
-    const std::unique_ptr<ECDSA_SIG, FreedBy<ECDSA_SIG_free>> parts(ECDSA_SIG_new());
+    const OpensslPtr<ECDSA_SIG> parts(ECDSA_SIG_new());
     ECDSA_SIG_set0(
         parts.get(),
         BN_bin2bn(raw(signature), static_cast<int>(half), nullptr),

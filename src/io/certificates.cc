@@ -1,6 +1,7 @@
 #include "io/certificates.h"
 
 #include "base/letters.h"
+#include "crypto/openssl_ptr.h"
 
 #include <fmt/format.h>
 #include <openssl/bn.h>
@@ -20,17 +21,10 @@
 namespace nl::io {
 namespace {
 
-template <auto Free>
-struct Freeing {
-    template <class T>
-    void operator()(T* object) const {
-        Free(object);
-    }
-};
-using Key = std::unique_ptr<EVP_PKEY, Freeing<EVP_PKEY_free>>;
-using Certificate = std::unique_ptr<X509, Freeing<X509_free>>;
-using Digest = std::unique_ptr<EVP_MD_CTX, Freeing<EVP_MD_CTX_free>>;
-using Bio = std::unique_ptr<BIO, Freeing<BIO_free_all>>;
+using Key = crypto::OpensslPtr<EVP_PKEY>;
+using Certificate = crypto::OpensslPtr<X509>;
+using Digest = crypto::OpensslPtr<EVP_MD_CTX>;
+using Bio = crypto::OpensslPtr<BIO>;
 
 constexpr long kDaySeconds = 24 * 3'600;
 constexpr long kBackdateSeconds = kCertificateBackdate.ms() / 1'000;
@@ -415,7 +409,7 @@ Result<CertificateInfo> read_certificate(const std::string& text) {
     out.not_before = time_of(X509_get0_notBefore(found.get()));
     out.not_after = time_of(X509_get0_notAfter(found.get()));
     out.is_authority = X509_check_ca(found.get()) == 1;
-    using Names = std::unique_ptr<GENERAL_NAMES, Freeing<GENERAL_NAMES_free>>;
+    using Names = crypto::OpensslPtr<GENERAL_NAMES>;
     const Names names(static_cast<GENERAL_NAMES*>(
         X509_get_ext_d2i(found.get(), NID_subject_alt_name, nullptr, nullptr)
     ));
@@ -427,7 +421,7 @@ Result<CertificateInfo> read_certificate(const std::string& text) {
             out.ip_addresses.push_back(address_of(name->d.iPAddress));
         }
     }
-    using Constraints = std::unique_ptr<NAME_CONSTRAINTS, Freeing<NAME_CONSTRAINTS_free>>;
+    using Constraints = crypto::OpensslPtr<NAME_CONSTRAINTS>;
     const Constraints constraints(static_cast<NAME_CONSTRAINTS*>(
         X509_get_ext_d2i(found.get(), NID_name_constraints, nullptr, nullptr)
     ));

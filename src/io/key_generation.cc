@@ -1,6 +1,7 @@
 #include "io/key_generation.h"
 
 #include "base/check.h"
+#include "crypto/openssl_ptr.h"
 
 #include <openssl/evp.h>
 #include <openssl/rsa.h>
@@ -12,9 +13,7 @@ namespace nl::io {
 
 Bytes generate_rsa_key() {
     constexpr std::size_t kBits = 2048;
-    const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
-        EVP_RSA_gen(kBits), &EVP_PKEY_free
-    );
+    const crypto::OpensslPtr<EVP_PKEY> key(EVP_RSA_gen(kBits));
     NL_ASSERT(key != nullptr);
     const int size = i2d_PrivateKey(key.get(), nullptr);
     NL_ASSERT(size > 0);

@@ -1,5 +1,7 @@
 #include "io/repeated_lines.h"
 
+#include "base/backoff.h"
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -27,7 +29,7 @@ std::optional<std::uint64_t> RepeatedLines::say(std::uint64_t line, Instant now)
         return std::nullopt;
     }
     known.written = now;
-    known.pause = std::min(known.pause * 2, kLongestPause);
+    known.pause = Backoff{kFirstPause, kLongestPause}.after(known.pause);
     return std::exchange(known.left_out, 0);
 }
 

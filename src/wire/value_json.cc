@@ -1,17 +1,11 @@
 #include "wire/value_json.h"
 
-#include "base/strings.h"
+#include "base/json_string.h"
 
 #include <cmath>
 
 namespace nl::wire {
 namespace {
-
-/// Whether the byte stands for itself in a JSON string.
-constexpr bool is_plain(char c) {
-    const auto byte = static_cast<unsigned char>(c);
-    return byte >= 0x20 && byte < 0x80 && c != '"' && c != '\\';
-}
 
 struct JsonWriter {
     std::string& out;
@@ -52,55 +46,7 @@ struct JsonWriter {
 }  // namespace
 
 void append_json_string(std::string& out, std::string_view text) {
-    static constexpr std::string_view kHex = "0123456789abcdef";
-    out += '"';
-    std::size_t i = 0;
-    while (i < text.size()) {
-        // Most texts are one plain stretch, which is copied at once.
-        const std::size_t begin = i;
-        while (i < text.size() && is_plain(text[i])) {
-            ++i;
-        }
-        out.append(text, begin, i - begin);
-        if (i == text.size()) {
-            break;
-        }
-        const auto c = static_cast<unsigned char>(text[i]);
-        if (c >= 0x80) {
-            const std::size_t length = strings::utf8_sequence_length(text.substr(i));
-            if (length == 0) {
-                out += "\\ufffd";
-                ++i;
-            } else {
-                out += text.substr(i, length);
-                i += length;
-            }
-            continue;
-        }
-        switch (c) {
-            case '"':
-                out += "\\\"";
-                break;
-            case '\\':
-                out += "\\\\";
-                break;
-            case '\n':
-                out += "\\n";
-                break;
-            case '\r':
-                out += "\\r";
-                break;
-            case '\t':
-                out += "\\t";
-                break;
-            default:
-                out += "\\u00";
-                out += kHex[c >> 4];
-                out += kHex[c & 0x0f];
-        }
-        ++i;
-    }
-    out += '"';
+    nl::append_json_string(out, text);
 }
 
 void append_json_number(std::string& out, double number) {

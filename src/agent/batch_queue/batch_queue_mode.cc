@@ -23,6 +23,7 @@ public:
     Result<void> configure_server(ServerOptions& o, const ServerInputs&) const override {
         o.listen = {flags_.listen};
         o.advertise = flags_.advertise;
+        o.certificates_name_roles = false;
         o.fixed_id = flags_.id;
         o.fixed_membership = flags_.initial_members;
         // The original batch queue keeps 1,000 log entries, and its users can list them.

@@ -67,13 +67,15 @@ struct ServerOptions {
     /// Called on the replica's thread when the members' RPC addresses change.
     std::function<void(std::vector<std::string>)> on_members;
 
+    /// The batch queue's certificates name none.
+    bool certificates_name_roles{true};
+
     /// Returns a path in the server's directory, or "" in in-memory mode.
     std::string path(const char* file) const {
         return data_dir.empty() ? "" : data_dir + "/server/" + file;
     }
     PeerPolicy peer_policy() const {
-        // The batch queue's certificates name no roles.
-        const bool has_roles = tls && tls->live;
+        const bool has_roles = tls && certificates_name_roles;
         return {
             .tls = has_roles,
             .verify_names = has_roles && !tls->expected_name.empty(),

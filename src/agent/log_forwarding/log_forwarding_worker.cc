@@ -1,5 +1,6 @@
 #include "agent/log_forwarding/log_forwarding_worker.h"
 
+#include "base/backoff.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
@@ -594,7 +595,7 @@ void LogWorker::deliver(Lock& lock) {
             if (!stopping_) {
                 tell_problem(tried.why);
             }
-            pause_ = std::clamp(pause_ * 2, kPauseMin, kPauseMax);
+            pause_ = Backoff{kPauseMin, kPauseMax}.after(pause_);
             retry_at_ = io::now() + std::max(pause_, tried.wait);
             return;
         }

@@ -1,5 +1,6 @@
 #include "agent/regions/access_replication.h"
 
+#include "base/backoff.h"
 #include "io/clock.h"
 #include "io/log.h"
 
@@ -260,7 +261,7 @@ void AccessReplication::fail_with(const Error& error) {
         );
     }
     look_in(retry_);
-    retry_ = std::min(retry_ * 2, kRetryMax);
+    retry_ = Backoff{kRetryMin, kRetryMax}.after(retry_);
 }
 
 void AccessReplication::recover() {

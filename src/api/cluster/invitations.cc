@@ -179,7 +179,6 @@ Outcome join_by_invitation(const Request& request, const ClusterCa& authority, c
         return propose(use, c, welcome, invitation_is_used);
     }
     // Sign before consuming the invitation, because the key may be invalid.
-    // Version 0.2.0 joins without an ID, and binds its certificate when it first renews it.
     const Uuid node = Uuid::parse(text_member(body, "NodeID")).value_or(Uuid{});
     const auto certificate = authority.certify_node(text_member(body, "PublicKey"), node);
     if (!certificate) {

@@ -5,6 +5,8 @@
 #include "io/clock.h"
 #include "io/entropy.h"
 
+#include <sys/resource.h>
+
 #include <chrono>
 #include <csignal>
 #include <thread>
@@ -51,6 +53,11 @@ Result<int> run_bench_nodes(Context& context) {
     std::signal(SIGINT, [](int) { interrupted = 1; });
     std::signal(SIGTERM, [](int) { interrupted = 1; });
 
+    // Each node has a connection.
+    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+        files.rlim_cur = files.rlim_max;
+        ::setrlimit(RLIMIT_NOFILE, &files);
+    }
     agent::SimulatedNodes nodes(std::move(options));
     const auto& totals = nodes.totals();
     const Instant begin = io::now();
@@ -98,8 +105,10 @@ void add_bench_nodes_commands(Registry& registry) {
     registry
         .add("bench nodes", "Join simulated nodes with mock tasks to a cluster", run_bench_nodes)
         .help(
-            "Joins simulated nodes to a real cluster, using the same protocol as real nodes. Their mock tasks start as soon as they are placed, and exit when "
-            "they are stopped or after -task-time. Up to 100 nodes share a connection, with one stream each. The command runs until it is interrupted."
+            "Joins simulated nodes to a real cluster, using the same protocol as real nodes. Their "
+            "mock tasks start as soon as they are placed, and exit when "
+            "they are stopped or after -task-time. Up to 100 nodes share a connection, with one "
+            "stream each. The command runs until it is interrupted."
         )
         .example("bench nodes")
         .integer_flag("count", "The number of nodes.", "100")

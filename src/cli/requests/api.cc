@@ -1,5 +1,6 @@
 #include "cli/requests/api.h"
 
+#include "base/backoff.h"
 #include "base/bytes.h"
 #include "cli/flags.h"
 #include "cli/requests/older_servers.h"
@@ -172,8 +173,8 @@ std::string Api::cure(const Error& error) const {
     constexpr std::array<Cure, 4> kCures{{
         {ErrorReason::CannotConnect,
          " (is an agent running? Set its address with -address or NOMAD_ADDR)"},
-        {ErrorReason::UntrustedAuthority,
-         " (set the CA certificate with -ca-cert or NOMAD_CACERT)"},
+        {ErrorReason::UntrustedAuthority, " (set the CA certificate with -ca-cert or NOMAD_CACERT)"
+        },
         {ErrorReason::WrongServerName,
          " (set the expected name with -tls-server-name or NOMAD_TLS_SERVER_NAME)"},
         {ErrorReason::ClientCertificateRequired,
@@ -270,7 +271,8 @@ Result<HttpReply> Api::read(
     // Servers hold a request during an election, and that time counts.
     const WallTime started = env->now();
     bool has_reported = false;
-    for (Duration pause = kFirstRetryPause;; pause = std::min(pause * 2, kRetryPauseMax)) {
+    for (Duration pause = kFirstRetryPause;;
+         pause = Backoff{kFirstRetryPause, kRetryPauseMax}.after(pause)) {
         Result<HttpReply> reply = exchange(method, path, query, body);
         const bool may_pass =
             reply ? is_server_failure(*reply) : has_responded_ && is_temporary(reply.error());

@@ -100,7 +100,7 @@ void AllocRunner::on_previous(RunnerContext& c, const protocol::WatchUpdate& upd
     const bool is_local = response.node_id == c.node.id;
     if (!response.locates_data && model::has_sticky_disk(*group_) &&
         !alloc_->previous_allocation.is_nil()) {
-        // Older servers know only the direct predecessor.
+        // The servers could not look at this allocation, so only its predecessor is known.
         if (response.found && (is_local || model::migrates_disk(*group_))) {
             response.disk_from = alloc_->previous_allocation;
         } else {
@@ -293,7 +293,7 @@ void AllocRunner::on_disk_demand(RunnerContext& c, const protocol::WatchUpdate& 
         }
         return;
     }
-    // Older servers do not know. The disk then stays until they forget the allocation.
+    // If the servers cannot tell, the disk stays until they forget the allocation.
     if (response.locates_data && !response.disk_needed) {
         release_disk(c);
     } else if (response.disk_superseded) {

@@ -1,5 +1,6 @@
 #include "client/csi/volume_mounts.h"
 
+#include "base/backoff.h"
 #include "client/environment/task_env.h"
 #include "model/csi_use.h"
 
@@ -39,7 +40,7 @@ bool is_same_volume(const MountRecord& a, const MountRecord& b) {
 }
 
 Duration mount_backoff(int failures) {
-    return std::min(kMountRetryMax, kMountRetryFirst * (1 << std::clamp(failures - 1, 0, 8)));
+    return Backoff{kMountRetryFirst, kMountRetryMax}.at(failures - 1);
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include "client/hooks/output_uploader.h"
 
+#include "base/backoff.h"
 #include "base/size_text.h"
 #include "model/runs/output.h"
 #include "model/runs/reused_outputs.h"
@@ -169,7 +170,7 @@ std::optional<OutputUploader::UploadEvent> OutputUploader::on_files(
     }
     due_ = c.now.instant + pause_;
     const bool is_first = pause_ == kPauseFirst;
-    pause_ = std::min(pause_ * 2, kPauseMax);
+    pause_ = Backoff{kPauseFirst, kPauseMax}.after(pause_);
     // Report only the first failure, so that retries do not evict the event with the exit code.
     return UploadEvent{
         is_first ? fmt::format("{}; retrying for up to {}", error.message, to_string(limit)) : ""

@@ -1,5 +1,6 @@
 #include "client/vault/vault_reads.h"
 
+#include "base/backoff.h"
 #include "base/percent_encoding.h"
 #include "expr/template/template_functions.h"
 
@@ -343,17 +344,13 @@ void VaultReads::handle_lease(RunnerContext& c, Query& query, const VaultRespons
 void VaultReads::failed(RunnerContext& c, Query& query, std::string why) {
     query.item.error = std::move(why);
     const VaultSettings& how = c.settings.vault;
-    Duration wait = how.backoff;
-    for (int i = 0; i < query.tries && wait < how.backoff_max; ++i) {
-        wait = wait * 2;
-    }
-    ++query.tries;
+    Duration wait = Backoff{how.backoff, how.backoff_max}.at(query.tries++);
     if (!query.item.known && how.attempts > 0 && query.tries >= how.attempts) {
         // A task that is waiting to start fails, but a running task keeps retrying.
         error_ = fmt::format("{}: {}", title(query), query.item.error);
         wait = how.backoff_max;
     }
-    query.due = c.now.instant + std::min(wait, how.backoff_max);
+    query.due = c.now.instant + wait;
 }
 
 bool VaultReads::on_files(RunnerContext& c, const env::FileDone& done) {

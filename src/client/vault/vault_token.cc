@@ -1,5 +1,6 @@
 #include "client/vault/vault_token.h"
 
+#include "base/backoff.h"
 #include "base/codec.h"
 #include "base/percent_encoding.h"
 #include "expr/template/template_functions.h"
@@ -306,12 +307,7 @@ void VaultToken::handle_renewal(RunnerContext& c, const VaultResponse& response)
 
 void VaultToken::pause(RunnerContext& c, Step again, std::string why) {
     step_ = again;
-    Duration wait = kVaultPauseMin;
-    for (int i = 0; i < tries_ && wait < kVaultPauseMax; ++i) {
-        wait = wait * 2;
-    }
-    wait = std::min(wait, kVaultPauseMax);
-    ++tries_;
+    Duration wait = Backoff{kVaultPauseMin, kVaultPauseMax}.at(tries_++);
     // Add jitter, so that tasks that failed together do not retry together.
     due_ = c.now.instant + wait + Duration{c.rng.between(0, wait.ns / 5)};
     if (!why.empty() && last_reported_ != why) {

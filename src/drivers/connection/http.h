@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "base/value.h"
-#include "drivers/connection/tls_relay.h"
+#include "io/http/client.h"
 
 #include <algorithm>
 #include <atomic>
@@ -53,14 +53,7 @@ struct EngineResponse {
     std::string body;
 };
 
-/// A connection that is no longer HTTP; the caller closes `fd`.
-struct EngineStream {
-    int fd{-1};
-    /// What came after the header already.
-    std::string rest;
-    /// To be kept as long as `fd` is used; null without TLS.
-    std::shared_ptr<TlsRelay> relay;
-};
+using EngineStream = io::http::HijackedConnection;
 
 /// The newest version of Docker's Engine API that is spoken here: 1.<this>.
 inline constexpr int kNewestEngineApi = 47;
@@ -75,7 +68,7 @@ public:
 
     /// "unix:///path" or "tcp://host:port".
     explicit EngineClient(
-        std::string address, Versions versions = Versions::None, EngineTls tls = {}
+        std::string address, Versions versions = Versions::None, io::http::TlsOptions tls = {}
     );
 
     /// The whole answer of any status. Errors: Unavailable (nobody listens, broken off), Timeout,
@@ -113,8 +106,14 @@ public:
 private:
     std::string versioned(const std::string& target, const EngineCancel* cancel) const;
 
+    /// Calls `use` with a new client and the request in its form.
+    template <class Use>
+    auto exchange(
+        const EngineRequest& request, Duration timeout, const EngineCancel* cancel, const Use& use
+    ) const;
+
     std::string address_;
-    EngineTls tls_;
+    io::http::TlsOptions tls_;
     /// Shared by copies; null without versions.
     std::shared_ptr<std::atomic<int>> api_minor_;
 };

@@ -1,5 +1,6 @@
 #include "drivers/containerd/driver.h"
 
+#include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/percent_encoding.h"
 #include "drivers/containerd/api.h"
@@ -461,7 +462,7 @@ void ContainerdTasks::take_end(
     }
     // containerd was restarted, or is away: it will tell.
     loop_.run_at(io::now() + pause, [this, task, pause] {
-        watch(task, std::min(pause * 2, kContainerdLongestRetry));
+        watch(task, Backoff{kContainerdRetry, kContainerdLongestRetry}.after(pause));
     });
 }
 

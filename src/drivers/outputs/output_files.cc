@@ -1,6 +1,7 @@
 #include "drivers/outputs/output_files.h"
 
 #include "base/bytes.h"
+#include "crypto/openssl_ptr.h"
 #include "drivers/files/task_paths.h"
 #include "drivers/outputs/outputs.h"
 #include "io/files.h"
@@ -221,9 +222,7 @@ Result<std::string> sha256_of_file(const std::string& file) {
     if (!from) {
         return fail(ErrorCode::InvalidArgument, "{}: {}", file, std::strerror(errno));
     }
-    const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context(
-        EVP_MD_CTX_new(), EVP_MD_CTX_free
-    );
+    const crypto::OpensslPtr<EVP_MD_CTX> context(EVP_MD_CTX_new());
     EVP_DigestInit_ex(context.get(), EVP_sha256(), nullptr);
     std::string piece(1U << 20, '\0');
     ssize_t n = 0;

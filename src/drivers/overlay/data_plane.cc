@@ -1,5 +1,6 @@
 #include "drivers/overlay/data_plane.h"
 
+#include "base/backoff.h"
 #include "drivers/overlay/host_survey.h"
 #include "drivers/overlay/netfilter.h"
 #include "io/clock.h"
@@ -47,7 +48,7 @@ void DataPlane::reconcile(bool is_current, const std::string& server) {
     settings_ = {};
     survey_at_ = {};
     links_at_ = {};
-    retry_delay_ = std::clamp(retry_delay_ * 2, kDataPlaneRetryMin, kDataPlaneRetryMax);
+    retry_delay_ = Backoff{kDataPlaneRetryMin, kDataPlaneRetryMax}.after(retry_delay_);
     retry_at_ = io::now() + retry_delay_;
 }
 

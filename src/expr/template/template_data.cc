@@ -1,5 +1,6 @@
 // JSON, YAML and TOML for templates.
 
+#include "base/json_string.h"
 #include "base/letters.h"
 #include "base/strings.h"
 #include "expr/json/decode.h"
@@ -84,21 +85,9 @@ Result<Dyn> read_template_json(std::string_view text, bool keep_integers) {
 }
 
 std::string json_string(std::string_view text, bool escape_html) {
-    std::string out = "\"";
-    for (const char c : text) {
-        constexpr std::string_view kFrom = "\"\\\b\f\n\r\t";
-        constexpr std::string_view kTo = "\"\\bfnrt";
-        if (const std::size_t known = kFrom.find(c); known != std::string_view::npos) {
-            out.push_back('\\');
-            out.push_back(kTo[known]);
-        } else if (static_cast<unsigned char>(c) < 0x20 ||
-                   (escape_html && (c == '<' || c == '>' || c == '&'))) {
-            out += fmt::format("\\u{:04x}", static_cast<unsigned char>(c));
-        } else {
-            out.push_back(c);
-        }
-    }
-    return out + "\"";
+    std::string out;
+    append_json_string(out, text, {.html = escape_html, .short_controls = true});
+    return out;
 }
 
 std::string float_in(double value, std::chars_format format) {
@@ -383,7 +372,8 @@ Result<void> write_toml(  // NOLINT(misc-no-recursion)
         return fail(ErrorCode::InvalidArgument, "toTOML: the value is nested too deeply");
     }
     // Every table repeats the names of those around it.
-    if (!budget::allows_text(out.size()) || !budget::spend_bytes(path.size() * table.fields.size())) {
+    if (!budget::allows_text(out.size()) ||
+        !budget::spend_bytes(path.size() * table.fields.size())) {
         return fail(ErrorCode::InvalidArgument, "toTOML: the value is too large");
     }
     const std::string indent(static_cast<std::size_t>(depth) * 2, ' ');

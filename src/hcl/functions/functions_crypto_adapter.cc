@@ -1,4 +1,5 @@
 #include "base/bytes.h"
+#include "crypto/openssl_ptr.h"
 #include "hcl/internal/function_groups.h"
 #include "hcl/text.h"
 
@@ -121,20 +122,16 @@ FunctionResult decrypted(Arguments a, FunctionEnvironment& e) {
         return wrong("failed to decode input: cipher text must be base64-encoded", 0);
     }
     const std::string& pem = a[1].as_string();
-    const std::unique_ptr<BIO, decltype(&BIO_free)> source(
-        BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), &BIO_free
-    );
+    const crypto::OpensslPtr<BIO> source(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
     // An encrypted key must not ask on the terminal for its password.
     const auto no_password = [](char*, int, int, void*) { return -1; };
-    const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
-        PEM_read_bio_PrivateKey(source.get(), nullptr, no_password, nullptr), &EVP_PKEY_free
+    const crypto::OpensslPtr<EVP_PKEY> key(
+        PEM_read_bio_PrivateKey(source.get(), nullptr, no_password, nullptr)
     );
     if (key == nullptr) {
         return wrong("invalid private key", 1);
     }
-    const std::unique_ptr<EVP_PKEY_CTX, decltype(&EVP_PKEY_CTX_free)> context(
-        EVP_PKEY_CTX_new(key.get(), nullptr), &EVP_PKEY_CTX_free
-    );
+    const crypto::OpensslPtr<EVP_PKEY_CTX> context(EVP_PKEY_CTX_new(key.get(), nullptr));
     const auto* in = reinterpret_cast<const unsigned char*>(cipher->data());
     std::size_t length = 0;
     if (context == nullptr || EVP_PKEY_decrypt_init(context.get()) <= 0 ||

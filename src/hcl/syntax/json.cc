@@ -1,5 +1,6 @@
 #include "hcl/syntax/json.h"
 
+#include "base/json_string.h"
 #include "base/strings.h"
 #include "hcl/text.h"
 #include "hcl/user_text.h"
@@ -239,7 +240,8 @@ private:
         while (peek() != '}') {
             JsonMember member;
             if (peek() != '"') {
-                const std::string known = describe_invalid_character(decode(source_.substr(at_)).value);
+                const std::string known =
+                    describe_invalid_character(decode(source_.substr(at_)).value);
                 return refuse(
                     at_ >= source_.size() ? "Unclosed object" : "Invalid object property name",
                     at_ >= source_.size() ? "The object has no closing brace."
@@ -334,31 +336,7 @@ Value to_value(const JsonNode& node) {
 }
 
 void append_json_text(std::string& out, std::string_view text) {
-    out += '"';
-    while (!text.empty()) {
-        const CodePoint c = decode(text);
-        const std::size_t length = c.length == 0 ? 1 : c.length;
-        const std::string_view piece = text.substr(0, length);
-        text.remove_prefix(length);
-        if (c.length == 0) {
-            out += "\\ufffd";
-        } else if (piece == "\"" || piece == "\\") {
-            out += '\\';
-            out += piece;
-        } else if (piece == "\n") {
-            out += "\\n";
-        } else if (piece == "\r") {
-            out += "\\r";
-        } else if (piece == "\t") {
-            out += "\\t";
-        } else if (c.value < 0x20 || piece == "<" || piece == ">" || piece == "&" ||
-                   c.value == 0x2028 || c.value == 0x2029) {
-            out += fmt::format("\\u{:04x}", static_cast<unsigned>(c.value));
-        } else {
-            out += piece;
-        }
-    }
-    out += '"';
+    append_json_string(out, text, {.html = true});
 }
 
 void append_json(std::string& out, const Value& value) {

@@ -1,6 +1,7 @@
 #include "io/acme/keys.h"
 
 #include "base/letters.h"
+#include "crypto/openssl_ptr.h"
 #include "io/certificates.h"
 
 #include <openssl/core_names.h>
@@ -19,17 +20,6 @@ constexpr int kCoordinateBytes = 32;
 /// Longer names appear only as subject alternative names (RFC 5280, ub-common-name).
 constexpr std::size_t kCommonNameMax = 64;
 
-struct AcmeDeleter {
-    void operator()(BIO* held) const { BIO_free(held); }
-    void operator()(BIGNUM* held) const { BN_free(held); }
-    void operator()(ECDSA_SIG* held) const { ECDSA_SIG_free(held); }
-    void operator()(EVP_PKEY* held) const { EVP_PKEY_free(held); }
-    void operator()(X509* held) const { X509_free(held); }
-    void operator()(X509_REQ* held) const { X509_REQ_free(held); }
-};
-template <class T>
-using AcmePtr = std::unique_ptr<T, AcmeDeleter>;
-
 std::unexpected<Error> no_such_key() {
     ERR_clear_error();
     return fail(ErrorCode::InvalidArgument, "not a PEM-encoded P-256 key");
@@ -40,9 +30,10 @@ int give_no_passphrase(char* /*to*/, int /*size*/, int /*writes*/, void* /*argum
     return -1;
 }
 
-AcmePtr<EVP_PKEY> p256_key_in(const std::string& pem) {
-    const AcmePtr<BIO> text(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
-    AcmePtr<EVP_PKEY> key(PEM_read_bio_PrivateKey(text.get(), nullptr, give_no_passphrase, nullptr)
+crypto::OpensslPtr<EVP_PKEY> p256_key_in(const std::string& pem) {
+    const crypto::OpensslPtr<BIO> text(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
+    crypto::OpensslPtr<EVP_PKEY> key(
+        PEM_read_bio_PrivateKey(text.get(), nullptr, give_no_passphrase, nullptr)
     );
     if (!key || EVP_PKEY_is_a(key.get(), "EC") != 1 ||
         EVP_PKEY_get_bits(key.get()) != kCoordinateBytes * 8) {
@@ -51,9 +42,11 @@ AcmePtr<EVP_PKEY> p256_key_in(const std::string& pem) {
     return key;
 }
 
-AcmePtr<X509> first_certificate_in(const std::string& pem) {
-    const AcmePtr<BIO> text(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
-    return AcmePtr<X509>(PEM_read_bio_X509(text.get(), nullptr, give_no_passphrase, nullptr));
+crypto::OpensslPtr<X509> first_certificate_in(const std::string& pem) {
+    const crypto::OpensslPtr<BIO> text(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
+    return crypto::OpensslPtr<X509>(
+        PEM_read_bio_X509(text.get(), nullptr, give_no_passphrase, nullptr)
+    );
 }
 
 Bytes coordinate_bytes(const BIGNUM* number) {
@@ -77,7 +70,7 @@ std::string AcmeKeys::make_key() {
 }
 
 Result<acme::Keys::Point> AcmeKeys::public_point(const std::string& key) {
-    const AcmePtr<EVP_PKEY> read = p256_key_in(key);
+    const crypto::OpensslPtr<EVP_PKEY> read = p256_key_in(key);
     Point out;
     for (const auto& [name, to] :
          {std::pair(OSSL_PKEY_PARAM_EC_PUB_X, &out.x), std::pair(OSSL_PKEY_PARAM_EC_PUB_Y, &out.y)
@@ -86,7 +79,7 @@ Result<acme::Keys::Point> AcmeKeys::public_point(const std::string& key) {
         if (!read || EVP_PKEY_get_bn_param(read.get(), name, &number) != 1) {
             return no_such_key();
         }
-        *to = coordinate_bytes(AcmePtr<BIGNUM>(number).get());
+        *to = coordinate_bytes(crypto::OpensslPtr<BIGNUM>(number).get());
     }
     return out;
 }
@@ -94,7 +87,9 @@ Result<acme::Keys::Point> AcmeKeys::public_point(const std::string& key) {
 Result<Bytes> AcmeKeys::sign(const std::string& key, BytesView message) {
     NL_TRY(const Bytes der, sign_text(key, message));
     const auto* at = reinterpret_cast<const unsigned char*>(der.data());
-    const AcmePtr<ECDSA_SIG> numbers(d2i_ECDSA_SIG(nullptr, &at, static_cast<long>(der.size())));
+    const crypto::OpensslPtr<ECDSA_SIG> numbers(
+        d2i_ECDSA_SIG(nullptr, &at, static_cast<long>(der.size()))
+    );
     if (!numbers) {
         return no_such_key();
     }
@@ -103,11 +98,11 @@ Result<Bytes> AcmeKeys::sign(const std::string& key, BytesView message) {
 }
 
 Result<Bytes> AcmeKeys::signing_request(const std::string& key, const std::string& name) {
-    const AcmePtr<EVP_PKEY> read = p256_key_in(key);
+    const crypto::OpensslPtr<EVP_PKEY> read = p256_key_in(key);
     if (!read) {
         return no_such_key();
     }
-    const AcmePtr<X509_REQ> request(X509_REQ_new());
+    const crypto::OpensslPtr<X509_REQ> request(X509_REQ_new());
     if (name.size() <= kCommonNameMax) {
         X509_NAME_add_entry_by_NID(
             X509_REQ_get_subject_name(request.get()),
@@ -139,7 +134,7 @@ Result<Bytes> AcmeKeys::signing_request(const std::string& key, const std::strin
 }
 
 Result<acme::CertificateFacts> AcmeKeys::read_certificate(const std::string& certificate) {
-    const AcmePtr<X509> read = first_certificate_in(certificate);
+    const crypto::OpensslPtr<X509> read = first_certificate_in(certificate);
     if (!read) {
         ERR_clear_error();
         return fail(ErrorCode::InvalidArgument, "not a PEM certificate");
@@ -163,8 +158,8 @@ Result<acme::CertificateFacts> AcmeKeys::read_certificate(const std::string& cer
 }
 
 bool AcmeKeys::key_matches_certificate(const std::string& certificate, const std::string& key) {
-    const AcmePtr<X509> read = first_certificate_in(certificate);
-    const AcmePtr<EVP_PKEY> own = p256_key_in(key);
+    const crypto::OpensslPtr<X509> read = first_certificate_in(certificate);
+    const crypto::OpensslPtr<EVP_PKEY> own = p256_key_in(key);
     const bool belongs = read && own && X509_check_private_key(read.get(), own.get()) == 1;
     ERR_clear_error();
     return belongs;

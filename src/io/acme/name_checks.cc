@@ -1,5 +1,6 @@
 // Resolves a name and checks the challenge response at its addresses.
 #include "base/strings.h"
+#include "crypto/openssl_ptr.h"
 #include "dns/message.h"
 #include "io/acme/calls.h"
 #include "io/acme/transfer.h"
@@ -185,9 +186,7 @@ bool gives_key_authorization(
 
 /// Returns the challenge digest in hexadecimal, or "" if the certificate has none.
 std::string challenge_digest_in(const X509* certificate) {
-    const std::unique_ptr<ASN1_OBJECT, decltype(&ASN1_OBJECT_free)> identifier(
-        OBJ_txt2obj("1.3.6.1.5.5.7.1.31", 1), ASN1_OBJECT_free
-    );
+    const crypto::OpensslPtr<ASN1_OBJECT> identifier(OBJ_txt2obj("1.3.6.1.5.5.7.1.31", 1));
     const int at =
         certificate == nullptr ? -1 : X509_get_ext_by_OBJ(certificate, identifier.get(), -1);
     if (at < 0) {
@@ -209,10 +208,8 @@ bool gives_digest(
     const CheckSocket socket(
         address, std::to_string(check.tls_port), SOCK_STREAM, kCheckTimeout, stopping
     );
-    const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> context(
-        SSL_CTX_new(TLS_client_method()), SSL_CTX_free
-    );
-    const std::unique_ptr<SSL, decltype(&SSL_free)> ssl(SSL_new(context.get()), SSL_free);
+    const crypto::OpensslPtr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()));
+    const crypto::OpensslPtr<SSL> ssl(SSL_new(context.get()));
     if (!ssl || !socket.wait(POLLOUT)) {
         return false;
     }

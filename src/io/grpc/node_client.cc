@@ -203,9 +203,7 @@ private:
 Result<std::unique_ptr<NodeClient>> NodeClient::start(Options options, Handlers handlers) {
     SessionRoute route;
     NL_TRY(route.settings, make_channel_settings(options.tls));
-    route.shared = std::move(options.shared);
-    route.is_grpc_only = route.shared != nullptr || (options.tls && !options.tls->live);
-    if (options.tls && !route.is_grpc_only) {
+    if (options.tls) {
         NL_TRY(route.tls, peer::TlsIdentity::open(*options.tls));
     }
     return std::make_unique<NodeConnection>(

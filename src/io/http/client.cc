@@ -5,6 +5,7 @@
 #include "base/failure.h"
 #include "base/letters.h"
 #include "io/http/internal/byte_stream.h"
+#include "io/http/internal/stream_relay.h"
 #include "io/http/url.h"
 #include "io/http/websocket_frames.h"
 
@@ -19,6 +20,7 @@
 #include <openssl/err.h>
 #include <openssl/rand.h>
 #include <openssl/ssl.h>
+#include <sys/un.h>
 
 #include <algorithm>
 #include <chrono>
@@ -77,6 +79,13 @@ struct HttpClient::Core {
     std::string in;
     std::string read_buffer;
     Clock::time_point used_at;
+    /// The socket below `stream`.
+    int fd = -1;
+    /// The response ends with its header, unless it is an error.
+    bool hijacks = false;
+    /// A copy of `cancel_fd`, which is watched until it fires.
+    asio::posix::stream_descriptor cancel{io};
+    bool is_cancelled = false;
 
     std::string shown() const {
         return address.scheme == Scheme::Unix ? "unix://" + address.path : address.authority();
@@ -87,7 +96,7 @@ struct HttpClient::Core {
             stream->close();
             // Cancelled operations still hold their buffers; they must end before those go.
             io.restart();
-            io.run();
+            io.poll();
         }
         stream.reset();
         in.clear();
@@ -97,6 +106,11 @@ struct HttpClient::Core {
     bool run_until(const bool& ended, const Deadline& deadline) {
         io.restart();
         while (!ended) {
+            // What a closed socket has left behind completes at once.
+            if (is_cancelled) {
+                io.poll();
+                return ended;
+            }
             const std::size_t ran = deadline.at ? io.run_one_until(*deadline.at) : io.run_one();
             if (ran == 0 && !ended) {
                 return false;
@@ -178,12 +192,20 @@ struct HttpClient::Core {
             failed = ec;
             ended = true;
         };
+        const auto await_connection = [&](auto& socket) -> Result<void> {
+            if (!run_until(ended, deadline)) {
+                ErrorCodeAsio ignored;
+                socket.close(ignored);
+                run_until(ended, {});
+                return not_connected(timed_out("cannot connect to"));
+            }
+            fd = socket.native_handle();
+            return failed ? not_connected(broken("cannot connect to", failed)) : Result<void>();
+        };
         if (address.scheme == Scheme::Unix) {
             internal::Local::socket socket(io);
-            socket.connect(internal::Local::endpoint(address.path), failed);
-            if (failed) {
-                return not_connected(broken("cannot connect to", failed));
-            }
+            socket.async_connect(internal::Local::endpoint(address.path), done);
+            NL_TRY_VOID(await_connection(socket));
             stream = internal::local_stream(std::move(socket));
             return {};
         }
@@ -196,15 +218,7 @@ struct HttpClient::Core {
         asio::async_connect(socket, found, [&](ErrorCodeAsio ec, const internal::Tcp::endpoint&) {
             done(ec);
         });
-        if (!run_until(ended, deadline)) {
-            ErrorCodeAsio ignored;
-            socket.close(ignored);
-            run_until(ended, {});
-            return not_connected(timed_out("cannot connect to"));
-        }
-        if (failed) {
-            return not_connected(broken("cannot connect to", failed));
-        }
+        NL_TRY_VOID(await_connection(socket));
         ErrorCodeAsio ignored;
         socket.set_option(asio::ip::tcp::no_delay(true), ignored);
         if (address.scheme == Scheme::Http) {
@@ -301,12 +315,14 @@ struct HttpClient::Core {
 
     Bytes request_text(const ClientRequest& request) const {
         Bytes out = fmt::format(
-            "{} {}{} HTTP/1.1\r\nHost: {}\r\n",
+            "{} {}{} HTTP/1.1\r\n",
             request.method,
             address.scheme == Scheme::Unix ? "" : address.path,
-            request.target,
-            address.authority()
+            request.target
         );
+        if (!std::ranges::contains(request.headers, "Host", &request::NameValue::name)) {
+            out += fmt::format("Host: {}\r\n", address.authority());
+        }
         for (const auto& [name, value] : request.headers) {
             NL_ASSERT(value.find_first_of("\r\n") == std::string::npos);
             out += fmt::format("{}: {}\r\n", name, value);
@@ -337,6 +353,9 @@ struct HttpClient::Core {
         }
         return {};
     }
+
+    /// Some of the response to the current request has arrived.
+    bool has_received = false;
 
     struct Answer {
         request::Response response;
@@ -375,6 +394,7 @@ Result<HttpClient::Core::Answer> HttpClient::Core::exchange_once(
     const std::function<bool(BytesView)>* on_data,
     const Deadline& deadline
 ) {
+    has_received = false;
     NL_TRY_VOID(write(request_text(request), deadline));
     NL_TRY_VOID(write_body_source(request, deadline));
     auto parser = std::make_unique<Parser>();
@@ -386,7 +406,6 @@ Result<HttpClient::Core::Answer> HttpClient::Core::exchange_once(
     };
     fresh_parser();
     Answer out;
-    bool any = false;
     bool head_done = false;
     bool to_callback = false;
     const auto read_more = [&] {
@@ -397,7 +416,7 @@ Result<HttpClient::Core::Answer> HttpClient::Core::exchange_once(
         if (in.empty()) {
             NL_TRY(const bool more, read_more());
             if (!more) {
-                if (!any) {
+                if (!has_received) {
                     out.nothing_came = true;
                     drop();
                     return out;
@@ -406,7 +425,7 @@ Result<HttpClient::Core::Answer> HttpClient::Core::exchange_once(
                 break;
             }
         }
-        any = true;
+        has_received = true;
         ErrorCodeAsio ec;
         const std::size_t used = parser->put(asio::buffer(in), ec);
         in.erase(0, used);
@@ -427,6 +446,11 @@ Result<HttpClient::Core::Answer> HttpClient::Core::exchange_once(
             }
             head_done = true;
             out.response = head_of(*parser);
+            if (hijacks && out.response.status < 400) {
+                return out;
+            }
+            // A reader of many small chunks, such as log lines, gets all that have arrived at once.
+            parser->eager(true);
             to_callback = on_data != nullptr && out.response.status < 300;
         }
         Bytes& body = parser->get().body();
@@ -478,8 +502,9 @@ Result<request::Response> HttpClient::Core::exchange(
         }
         auto answer = exchange_once(request, on_data, deadline);
         // A server may close a kept connection just as we use it; then nothing was answered.
+        // Otherwise the caller would take a second response for the rest of the first.
         const bool lost =
-            answer ? answer->nothing_came : answer.error().code == ErrorCode::Unavailable;
+            !has_received && (answer || answer.error().code == ErrorCode::Unavailable);
         if (lost && reused && may_repeat(request.method)) {
             reused = false;
             continue;
@@ -533,6 +558,21 @@ Result<std::unique_ptr<HttpClient>> HttpClient::open(ClientOptions options) {
     if (core->address.scheme == Scheme::Https) {
         NL_TRY(core->tls, internal::client_context(options.tls));
     }
+    if (core->address.scheme == Scheme::Unix &&
+        core->address.path.size() >= sizeof(sockaddr_un::sun_path)) {
+        return fail(ErrorCode::InvalidArgument, "the socket path {} is too long", core->address.path);
+    }
+    if (options.cancel_fd >= 0) {
+        ErrorCodeAsio failed;
+        core->cancel.assign(::fcntl(options.cancel_fd, F_DUPFD_CLOEXEC, 0), failed);
+        if (failed) {
+            return std::unexpected(core->broken("cannot connect to", failed));
+        }
+        core->cancel.async_wait(
+            asio::posix::stream_descriptor::wait_read,
+            [flag = &core->is_cancelled](ErrorCodeAsio) { *flag = true; }
+        );
+    }
     core->options = std::move(options);
     return std::unique_ptr<HttpClient>(new HttpClient(std::move(core)));
 }
@@ -545,6 +585,32 @@ Result<request::Response> HttpClient::stream(
     const ClientRequest& request, const std::function<bool(BytesView)>& on_data
 ) {
     return core_->exchange(request, &on_data);
+}
+
+Result<HijackedConnection> HttpClient::hijack(
+    std::unique_ptr<HttpClient> client, const ClientRequest& request
+) {
+    Core& core = *client->core_;
+    core.hijacks = true;
+    NL_TRY(request::Response response, core.exchange(request, nullptr));
+    HijackedConnection out{
+        .rest = std::move(response.body), .status = static_cast<int>(response.status)
+    };
+    if (response.status >= 400) {
+        return out;
+    }
+    out.rest = std::move(core.in);
+    if (core.stream->is_tls()) {
+        const auto relay = std::make_shared<internal::StreamRelay>(
+            std::move(client), core.io, *core.stream, core.fd
+        );
+        out.fd = relay->start();
+        out.relay = relay;
+    } else {
+        out.fd = ::fcntl(core.fd, F_DUPFD_CLOEXEC, 0);
+    }
+    return out.fd >= 0 ? Result<HijackedConnection>(std::move(out))
+                       : fail(ErrorCode::Unavailable, "no descriptor is left for the connection");
 }
 
 Result<HttpClient::SessionEnd> HttpClient::websocket(

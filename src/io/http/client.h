@@ -1,6 +1,6 @@
 #pragma once
-// A blocking HTTP/1.1 client for the command line and for tests: one object, one connection kept
-// alive between requests, not thread-safe. Addresses are http://, https:// or unix:// (a socket
+// A blocking HTTP/1.1 client for the command line and container engines: one object, one connection
+// kept alive between requests, not thread-safe. Addresses are http://, https:// or unix:// (a socket
 // path). It follows no redirects and asks for no compression.
 // Source: RFC 9110, RFC 9112.
 
@@ -25,6 +25,8 @@ struct ClientOptions {
     Duration connect_timeout = seconds(10);
     /// The largest answer that `send` collects.
     std::size_t body_bytes_max = std::size_t{1} << 30;
+    /// Once this descriptor is readable, every wait ends as if it had timed out.
+    int cancel_fd = -1;
 };
 
 struct ClientRequest {
@@ -41,6 +43,17 @@ struct ClientRequest {
     /// `body_source_size` are sent.
     std::function<Result<Bytes>(std::size_t max)> body_source{};
     std::uint64_t body_source_size{0};
+};
+
+/// A connection that is no longer HTTP.
+struct HijackedConnection {
+    /// A plain socket, which the caller closes. It is -1 if the status is 400 or more.
+    int fd{-1};
+    /// What has come after the header already, or the body of an error.
+    std::string rest;
+    /// With TLS, it serves the socket, so keep it as long as that. Otherwise it is null.
+    std::shared_ptr<void> relay;
+    int status{};
 };
 
 class HttpClient {
@@ -91,6 +104,11 @@ public:
         const std::function<bool(Bytes&)>& outgoing,
         Duration poll = milliseconds(20),
         const LocalSocket* local = nullptr
+    );
+
+    /// Sends the request, and hands the connection over after the header of the response.
+    static Result<HijackedConnection> hijack(
+        std::unique_ptr<HttpClient> client, const ClientRequest& request
     );
 
     struct Core;

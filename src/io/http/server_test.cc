@@ -221,6 +221,33 @@ TEST(HttpServer, StreamsChunksAsTheyAreWritten) {
     EXPECT_EQ(got, "{}second");
 }
 
+TEST(HttpClient, DoesNotRepeatAStreamThatHasBegun) {
+    Box1<Responding> parked;
+    std::atomic<int> streams{0};
+    const Rig rig([&](request::Request request, Responding responder) {
+        if (request.path != "/s" || ++streams > 1) {
+            responder->respond({200, {}, "again"});
+            return;
+        }
+        responder->start_stream(200, {});
+        responder->write("first");
+        parked.put(std::move(responder));
+    });
+    const auto client = rig.client();
+    // Only a request on a connection that is used again can be repeated.
+    ASSERT_TRUE(client->send({.target = "/before"}).has_value());
+    std::string got;
+    const auto answer = client->stream({.target = "/s"}, [&](BytesView chunk) {
+        if (got.empty()) {
+            (*parked.take())->abort();
+        }
+        got += chunk;
+        return true;
+    });
+    EXPECT_FALSE(answer.has_value());
+    EXPECT_EQ(got, "first");
+}
+
 TEST(HttpServer, SlowReaderMakesWriteRefuseAndThenTellsWhenToGoOn) {
     Box1<Responding> parked;
     Box1<bool> writable;

@@ -22,8 +22,6 @@ Result<std::shared_ptr<const ChannelSettings>> make_channel_settings(
     const std::optional<TlsOptions>& tls
 );
 
-class SharedConnections;
-
 /// Whether gRPC has to look the host of "host:port" up.
 bool is_host_name(const std::string& address);
 
@@ -42,8 +40,6 @@ public:
         Service service{Service::Messages};
         /// Wait for the server to come up, however long it takes, rather than fail at once.
         bool is_patient{false};
-        /// Null: a connection of its own.
-        std::shared_ptr<SharedConnections> shared{};
     };
     /// Called on gRPC's threads; on_open and on_frame one after another, on_end last.
     struct Handlers {

@@ -1,5 +1,6 @@
 #include "io/internal/grpc_support.h"
 
+#include "crypto/openssl_ptr.h"
 #include "io/files.h"
 #include "io/grpc/frame.h"
 #include "io/grpc/grpc_transport.h"
@@ -46,18 +47,9 @@ void take_over_logs() {
     });
 }
 
-struct BioFree {
-    void operator()(BIO* bio) const { BIO_free(bio); }
-};
-struct X509Free {
-    void operator()(X509* x) const { X509_free(x); }
-};
-struct KeyFree {
-    void operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
-};
-using Bio = std::unique_ptr<BIO, BioFree>;
-using Certificate = std::unique_ptr<X509, X509Free>;
-using Key = std::unique_ptr<EVP_PKEY, KeyFree>;
+using Bio = crypto::OpensslPtr<BIO>;
+using Certificate = crypto::OpensslPtr<X509>;
+using Key = crypto::OpensslPtr<EVP_PKEY>;
 
 Bio open_text(const Bytes& text) {
     return Bio(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));

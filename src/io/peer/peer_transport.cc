@@ -20,7 +20,6 @@ struct PeerTransport::Shared {
     /// Null without TLS.
     std::shared_ptr<peer::TlsIdentity> tls;
     /// False if the certificates are not `live`, in which case only gRPC is used.
-    bool supports_frames{true};
     std::unique_ptr<GrpcTransport> grpc;
 
     std::atomic<std::uint64_t> sent{0};
@@ -54,10 +53,6 @@ public:
         : shared_(std::move(shared)), key_(key), address_(std::move(address)) {}
 
     void connect() {
-        if (!shared_->supports_frames) {
-            reactor().post([self = shared_from_this()] { self->fall_back_to_grpc(); });
-            return;
-        }
         const std::lock_guard lock(mutex_);
         if (is_stopped_) {
             return;
@@ -243,10 +238,7 @@ Result<std::unique_ptr<PeerTransport>> PeerTransport::create(Options options) {
     auto shared = std::make_shared<Shared>();
     NL_TRY(shared->grpc, GrpcTransport::create({.self = options.self, .tls = options.tls}));
     if (options.tls) {
-        shared->supports_frames = options.tls->live;
-        if (options.tls->live) {
-            NL_TRY(shared->tls, peer::TlsIdentity::open(*options.tls));
-        }
+        NL_TRY(shared->tls, peer::TlsIdentity::open(*options.tls));
     }
     shared->options = std::move(options);
     return std::unique_ptr<PeerTransport>(new PeerTransport(std::move(shared)));

@@ -1,5 +1,6 @@
 #include "io/peer/tls_identity.h"
 
+#include "crypto/openssl_ptr.h"
 #include "io/internal/grpc_support.h"
 #include "io/internal/live_certificates.h"
 
@@ -16,20 +17,8 @@ namespace nl::io::peer {
 
 namespace {
 
-struct MemoryBioFree {
-    void operator()(BIO* bio) const { BIO_free(bio); }
-};
-struct CertificateFree {
-    void operator()(X509* certificate) const { X509_free(certificate); }
-};
-struct PrivateKeyFree {
-    void operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
-};
-struct NameListFree {
-    void operator()(GENERAL_NAMES* names) const { GENERAL_NAMES_free(names); }
-};
-using MemoryBio = std::unique_ptr<BIO, MemoryBioFree>;
-using CertificateHandle = std::unique_ptr<X509, CertificateFree>;
+using MemoryBio = crypto::OpensslPtr<BIO>;
+using CertificateHandle = crypto::OpensslPtr<X509>;
 
 std::vector<CertificateHandle> parse_all(const Bytes& pem) {
     std::vector<CertificateHandle> out;
@@ -78,7 +67,7 @@ bool use_identity(SSL_CTX* context, const std::string& certificate, const std::s
     const MemoryBio bio(BIO_new_mem_buf(key.data(), static_cast<int>(key.size())));
     // Prevent OpenSSL from prompting for the passphrase of an encrypted key.
     const auto no_passphrase = [](char*, int, int, void*) { return 0; };
-    const std::unique_ptr<EVP_PKEY, PrivateKeyFree> parsed(
+    const crypto::OpensslPtr<EVP_PKEY> parsed(
         PEM_read_bio_PrivateKey(bio.get(), nullptr, no_passphrase, nullptr)
     );
     const bool fits =
@@ -101,7 +90,7 @@ std::vector<std::string> names_of(const SSL* ssl, Names which) {
     if (const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1); at >= 0) {
         out.push_back(text_of(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at))));
     }
-    const std::unique_ptr<GENERAL_NAMES, NameListFree> others(static_cast<GENERAL_NAMES*>(
+    const crypto::OpensslPtr<GENERAL_NAMES> others(static_cast<GENERAL_NAMES*>(
         X509_get_ext_d2i(certificate.get(), NID_subject_alt_name, nullptr, nullptr)
     ));
     for (int i = 0; others && i < sk_GENERAL_NAME_num(others.get()); ++i) {

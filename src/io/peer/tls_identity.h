@@ -3,6 +3,7 @@
 // rotate at the same time (io/internal/live_certificates.h).
 
 #include "base/error.h"
+#include "crypto/openssl_ptr.h"
 #include "io/grpc/tls_options.h"
 
 #include <openssl/ssl.h>
@@ -19,11 +20,7 @@ struct CertificateFiles;
 
 namespace nl::io::peer {
 
-struct SslFree {
-    void operator()(SSL* ssl) const { SSL_free(ssl); }
-    void operator()(SSL_CTX* context) const { SSL_CTX_free(context); }
-};
-using SslHandle = std::unique_ptr<SSL, SslFree>;
+using SslHandle = crypto::OpensslPtr<SSL>;
 
 /// Loads a PEM certificate chain and key into `context`. Returns false if they are invalid or do
 /// not match.
@@ -51,7 +48,7 @@ public:
     bool accepts(const std::vector<std::string>& names, const std::string& name) const;
 
 private:
-    using Context = std::unique_ptr<SSL_CTX, SslFree>;
+    using Context = crypto::OpensslPtr<SSL_CTX>;
 
     TlsIdentity(TlsOptions tls, std::shared_ptr<LiveCertificates> live);
     SslHandle make(Context& context, bool is_server);

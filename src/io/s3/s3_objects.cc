@@ -1,6 +1,8 @@
 #include "io/s3/s3_objects.h"
 
+#include "base/backoff.h"
 #include "base/letters.h"
+#include "crypto/openssl_ptr.h"
 #include "io/clock.h"
 #include "io/curl_handle.h"
 #include "io/entropy.h"
@@ -138,9 +140,7 @@ struct S3Objects::Transfer {
 
     /// Returns the Content-MD5 of the upload, or "" if it cannot be computed.
     std::string content_md5() const {
-        const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> md5(
-            EVP_MD_CTX_new(), EVP_MD_CTX_free
-        );
+        const crypto::OpensslPtr<EVP_MD_CTX> md5(EVP_MD_CTX_new());
         if (!md5 || EVP_DigestInit_ex(md5.get(), EVP_md5(), nullptr) != 1) {
             return "";
         }
@@ -368,7 +368,7 @@ Result<S3Objects::Response> S3Objects::send(const S3Request& request, Transfer& 
             }
             std::this_thread::sleep_for(kS3CancelPoll);
         }
-        pause = std::min(pause * 2, kS3PauseMax);
+        pause = Backoff{kS3FirstPause, kS3PauseMax}.after(pause);
     }
 }
 

@@ -1,5 +1,7 @@
 #include "io/session/reconnect_backoff.h"
 
+#include "base/backoff.h"
+
 #include <algorithm>
 #include <utility>
 
@@ -20,7 +22,7 @@ Duration ReconnectBackoff::cluster_reconnect_time() const {
 Duration ReconnectBackoff::next_wait(std::size_t servers) {
     // A node that has never connected does not know the cluster's size.
     constexpr Duration kSpreadPerRound = milliseconds(10);
-    const Duration wait = std::exchange(wait_, std::min(wait_ * 2, kWaitMax));
+    const Duration wait = std::exchange(wait_, Backoff{kWaitMin, kWaitMax}.after(wait_));
     const std::uint64_t round = std::max<std::uint64_t>(servers, 1);
     const std::uint64_t failed = failures_++;
     // Within a round the node only looks for the leader.

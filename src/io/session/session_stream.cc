@@ -27,10 +27,6 @@ public:
           on_served_(std::move(on_served)) {}
 
     void start() {
-        if (route_.is_grpc_only) {
-            fall_back_to_grpc();
-            return;
-        }
         handshake_ = peer::dial(
             node_reactor(),
             {.address = address_,
@@ -166,10 +162,7 @@ private:
         const std::lock_guard lock(mutex_);
         carrier_.grpc = ClientStream::open(
             route_.settings,
-            {.address = address_,
-             .service = Service::Session,
-             .is_patient = false,
-             .shared = route_.shared},
+            {.address = address_, .service = Service::Session, .is_patient = false},
             {.on_open = handlers_.on_open,
              .on_frame =
                  [self](Frame frame) {

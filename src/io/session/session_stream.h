@@ -1,6 +1,6 @@
 #pragma once
-// The node's side of a session, over frames (session_frames.h) or over gRPC for older servers. Each
-// attempt renegotiates, because the server may have been upgraded.
+// The node's side of a session, over frames (session_frames.h) or over gRPC for the `server
+// --tls` of 0.7.0. Each attempt renegotiates, because the server may have been upgraded.
 
 #include "io/internal/client_stream.h"
 #include "io/peer/reactor.h"
@@ -20,11 +20,8 @@ struct SessionRoute {
     std::shared_ptr<const ChannelSettings> settings;
     /// The TLS credentials. Null disables TLS.
     std::shared_ptr<peer::TlsIdentity> tls{};
-    bool is_grpc_only{false};
     /// Extra time allowed for the server's handshake.
     Duration patience{};
-    /// A gRPC connection pool, or null for a dedicated connection.
-    std::shared_ptr<SharedConnections> shared{};
 };
 
 /// Like ClientStream::open. Handlers run on gRPC's threads or on node_reactor(). `on_served` runs

@@ -144,10 +144,6 @@ TEST(NodeSession, WhatWasSentArrivesBeforeTheEndAndItsReason) {
     expect_whole(echo_once({}, {}));
 }
 
-TEST(NodeSession, ANodeThatSpeaksGrpcIsServed) {
-    expect_whole(echo_once({}, {.shared = share_connections()}));
-}
-
 TEST(NodeSession, TheNodesCertificateIsKnownInFramesAndWithAServerThatSpeaksOnlyGrpc) {
     const TempDir dir;
     const auto made = make_certificates(dir.path(), "cluster", "one");

@@ -1,6 +1,7 @@
 #include "io/storage/snapshot_archive.h"
 
 #include "base/check.h"
+#include "crypto/openssl_ptr.h"
 #include "io/storage/gzip_stream.h"
 
 #include <openssl/evp.h>
@@ -25,7 +26,7 @@ constexpr std::size_t kSmallMemberBytesMax = 64 << 20;
 
 class StreamHash {
 public:
-    StreamHash() : context_(EVP_MD_CTX_new(), &EVP_MD_CTX_free) {
+    StreamHash() : context_(EVP_MD_CTX_new()) {
         const int status = EVP_DigestInit_ex(context_.get(), EVP_sha256(), nullptr);
         NL_ASSERT(status == 1);
     }
@@ -45,7 +46,7 @@ public:
     }
 
 private:
-    std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context_;
+    crypto::OpensslPtr<EVP_MD_CTX> context_;
 };
 
 ByteSink append_to(Bytes& out) {

@@ -1,6 +1,7 @@
 // The queue's safety nets. It asserts its invariants, and retries closed lines at a slow rate, in
 // case it has overlooked a change that would have opened them.
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "server/evals/job_queue.h"
 
@@ -40,7 +41,7 @@ void JobQueue::retry_closed_lines(Instant now) {
             // A held line opens with time alone, and any line may be about to see a change.
             const bool has_cause = line->is_held || needs_sweep_ || !attempts_.empty();
             line->retried_at = has_cause ? std::nullopt : std::optional(stamp_);
-            line->retry_wait = std::min(line->retry_wait * 2, kRetryWaitMax);
+            line->retry_wait = Backoff{kQueueRetryInterval, kRetryWaitMax}.after(line->retry_wait);
             force_open(*line);
         }
     }

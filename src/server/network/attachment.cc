@@ -18,7 +18,7 @@ bool needs_attachment(
     const state::Snapshot& snapshot, const model::Job& job, const std::string& group, Index since
 ) {
     for (const model::Evaluation& eval : snapshot.evals_of_job(job.namespace_, job.id)) {
-        if (is_restart(eval) &&
+        if (is_rolling_restart(eval) &&
             (eval.create_index > since || eval.status == model::EvalStatus::Pending)) {
             return false;
         }

@@ -1,5 +1,6 @@
 #include "server/nodes/node_probes.h"
 
+#include "base/backoff.h"
 #include "base/check.h"
 
 #include <algorithm>
@@ -166,7 +167,7 @@ void NodeProbes::mark_silent(const Uuid& node, Instant now) {
     backoff.is_exception_used = now < backoff.until;
     // The first silence causes no pause: its spares may be cancelled just before the machine dies.
     backoff.until = now + backoff.pause;
-    backoff.pause = std::clamp(backoff.pause * 2, kSilenceBackoffMin, kSilenceBackoffMax);
+    backoff.pause = nl::Backoff{kSilenceBackoffMin, kSilenceBackoffMax}.after(backoff.pause);
 }
 
 std::vector<Uuid> NodeProbes::take_returned() {

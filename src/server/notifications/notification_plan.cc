@@ -1,5 +1,6 @@
 #include "server/notifications/notification_plan.h"
 
+#include "base/backoff.h"
 #include "base/strings.h"
 #include "policy/acl.h"
 #include "wire/value_json.h"
@@ -256,7 +257,7 @@ void NotificationPlan::ended(
     auto [key, sent] = *std::exchange(found->sending, std::nullopt);
     if (end == DeliveryResult::Away && now - sent.since < found->rules.give_up) {
         found->retry_at = now + std::max(found->retry_wait, asked);
-        found->retry_wait = std::min(found->retry_wait * 2, kRetryMax);
+        found->retry_wait = Backoff{kRetryFirst, kRetryMax}.after(found->retry_wait);
         if (const auto later = found->open.find(key); later != found->open.end()) {
             merge(sent, std::move(later->second));
             later->second = std::move(sent);

@@ -1,5 +1,6 @@
 #include "telemetry/traces/tracer.h"
 
+#include "base/backoff.h"
 #include "base/letters.h"
 #include "io/clock.h"
 #include "io/entropy.h"
@@ -156,7 +157,8 @@ void Tracer::run() {
                 wait = settings_.delay;
             } else {
                 wait = std::max(
-                    std::min(wait * 2, kRetryMax), std::min(*asked, kCollectorRetryAfterMax)
+                    Backoff{settings_.delay, kRetryMax}.after(wait),
+                    std::min(*asked, kCollectorRetryAfterMax)
                 );
             }
         }

@@ -13,8 +13,8 @@ import time
 import pytest
 from driver_support import (ONE_CARD, Cards, Image, ImageRegistry, contract, ends_while_the_agent_is_away, events, finished, job, kill_process, nothing_left, output, purge, refusal,
                             restart, run, running, start_agent, stop, wait_cards, wait_driver, wait_output)
-from engines import IMAGE, RealEngine, usable
-from harness import Cluster, until
+from engines import IMAGE, WITHOUT_NETWORK, RealEngine, usable
+from harness import BINARY, Cluster, free_port, until
 from private_network import long_test
 
 BRIDGE = f"nleng{os.getpid() % 100000}"
@@ -400,3 +400,25 @@ def test_a_restarted_engine_costs_no_network(place):
     stop(agent, name)
     purge(agent, name)
     nothing_left(agent, alloc["ID"])
+
+
+@pytest.mark.skipif(bool(usable("docker")), reason="needs Docker")
+def test_an_engine_is_reached_over_tls_also_by_a_session():
+    with tempfile.TemporaryDirectory(prefix="nomad-lite-engine-") as folder, Cluster() as cluster:
+        for words in (["ca", "create"], ["cert", "create", "-server"], ["cert", "create", "-cli"]):
+            subprocess.run([BINARY, "tls", *words], cwd=folder, check=True, capture_output=True)
+        ca, server, client = (f"{folder}/{name}" for name in ("nomad-agent-ca.pem", "global-server-nomad", "global-cli-nomad"))
+        address = f"tcp://127.0.0.1:{free_port()}"
+        engine = RealEngine("docker", folder, (*WITHOUT_NETWORK, f"--host={address}", "--tlsverify", f"--tlscacert={ca}", f"--tlscert={server}.pem", f"--tlskey={server}-key.pem"))
+        try:
+            engine.load_image()
+            agent = start_agent(cluster, f'plugin "docker" {{\nconfig {{\nendpoint = "{address}"\ntls {{\nca = "{ca}"\ncert = "{client}.pem"\nkey = "{client}-key.pem"\n}}\n}}\n}}\n')
+            wait_driver(agent, "docker")
+            name = run(agent, job("tls", "docker", {"image": IMAGE, "command": "sleep", "args": ["600"], "network_mode": "none"}, kind="service"))
+            rows = "row\n" * 500_000
+            # The last line is written only after the input has ended.
+            assert agent.cli("alloc", "exec", running(agent, name)["ID"], "sh", "-c", "cat; echo end", input=rows).stdout == rows + "end\n"
+            purge(agent, name)
+        finally:
+            engine.stop()
+            subprocess.run(f"grep {folder} /proc/self/mounts | cut -d' ' -f2 | sort -r | xargs -r -n1 umount -l", shell=True, check=False)

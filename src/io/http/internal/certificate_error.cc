@@ -1,6 +1,7 @@
 #include "io/http/internal/certificate_error.h"
 
 #include "base/error_reason.h"
+#include "crypto/openssl_ptr.h"
 
 #include <fmt/format.h>
 #include <openssl/bio.h>
@@ -24,7 +25,7 @@ std::string issuer_of(const X509* certificate) {
 }
 
 std::string time_text(const ASN1_TIME* time) {
-    const std::unique_ptr<BIO, decltype(&BIO_free)> out(BIO_new(BIO_s_mem()), &BIO_free);
+    const crypto::OpensslPtr<BIO> out(BIO_new(BIO_s_mem()));
     if (out == nullptr || ASN1_TIME_print(out.get(), time) != 1) {
         return "an unknown time";
     }
@@ -35,12 +36,9 @@ std::string time_text(const ASN1_TIME* time) {
 
 /// Returns the certificate's subject alternative names.
 std::string names_of(const X509* certificate) {
-    const std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> names(
-        static_cast<GENERAL_NAMES*>(
-            X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)
-        ),
-        &GENERAL_NAMES_free
-    );
+    const crypto::OpensslPtr<GENERAL_NAMES> names(static_cast<GENERAL_NAMES*>(
+        X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)
+    ));
     std::string out;
     std::size_t count = 0;
     for (int i = 0; names != nullptr && i < sk_GENERAL_NAME_num(names.get()); ++i) {
