@@ -19,6 +19,8 @@ constexpr Duration kBalancerCheckInterval = seconds(1);
 /// Sites that have instances wait this long at most for the list of those that have none.
 constexpr Duration kFirstSitesTimeout = milliseconds(500);
 constexpr Duration kFirstSitesPoll = milliseconds(10);
+/// An agent that has just started has yet to find out that its links work.
+constexpr Duration kFirstLinksTimeout = seconds(5);
 constexpr std::size_t kClearTextNodesNamedMax = 5;
 
 }  // namespace
@@ -262,6 +264,7 @@ void Publisher::await_wanted_sites(Instant deadline) {
         return;
     }
     is_complete_ = has_changed_ = true;
+    links_known_by_ = table_->entries().empty() ? Instant{} : io::now() + kFirstLinksTimeout;
     publish();
 }
 
@@ -331,7 +334,8 @@ void Publisher::update_service(client::ServiceCatalogue::Service service) {
 }
 
 void Publisher::publish() {
-    if (!is_complete_ || !std::exchange(has_changed_, false)) {
+    if (!is_complete_ || (!withheld_.empty() && io::now() < links_known_by_) ||
+        !std::exchange(has_changed_, false)) {
         return;
     }
     std::vector<routing::Instance> instances = services_.instances();

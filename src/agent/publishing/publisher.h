@@ -98,6 +98,8 @@ private:
     std::map<routing::Owner, client::ServiceCatalogue::ServicePtr> catalog_;
     /// The nodes whose instances get no requests, because those would be unencrypted, by service.
     std::map<routing::Owner, std::set<std::string>> withheld_;
+    /// Until then, the inherited table stays rather than withhold an instance.
+    Instant links_known_by_{};
     bool is_complete_{false};
     bool has_changed_{false};
     bool is_balancer_up_{true};
