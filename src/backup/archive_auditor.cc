@@ -2,6 +2,7 @@
 
 #include "backup/archive_fence.h"
 #include "backup/restore_check.h"
+#include "base/backoff.h"
 
 #include <algorithm>
 #include <chrono>
@@ -28,7 +29,7 @@ std::optional<Result<ArchiveAuditor::Findings>> ArchiveAuditor::poll(const std::
         return std::nullopt;
     }
     if (!due_) {
-        interval_ = std::clamp(interval_ * 2, kAuditIntervalMin, kAuditIntervalMax);
+        interval_ = Backoff{kAuditIntervalMin, kAuditIntervalMax}.after(interval_);
         due_ = io::now() + interval_;
     }
     if (io::now() >= *due_) {

@@ -345,7 +345,7 @@ private:
         return made;
     }
 
-    /// An inconsistent backup is better than none, so it is the fallback, with a warning.
+    /// An inconsistent backup is better than none, so it is stored although it fails.
     Result<Restic::BackupResult> upload_consistently(
         Restic& restic, const VolumeDirectory& directory
     ) {
@@ -408,7 +408,11 @@ private:
         NL_TRY(auto all, restic.snapshots(false));
         session_.note_list(all);
         auto expired = expired_snapshots(
-            all, permit_.series, permit_.order.plan.keep, permit_.order.is_manual
+            all,
+            permit_.series,
+            permit_.order.plan.keep,
+            permit_.order.is_manual,
+            session_.facts.file_by_file
         );
         // This node's clock may lag that of the node that took the previous backup.
         std::erase(expired, newest);
@@ -530,7 +534,8 @@ private:
             binary_size(static_cast<std::uint64_t>(made->size_bytes)),
             binary_size(static_cast<std::uint64_t>(made->added_bytes))
         );
-        if (!report_.warning.empty()) {
+        const bool is_accepted = session_.report_facts.has_dump || session_.facts.file_by_file;
+        if (!report_.warning.empty() && (is_accepted || restorability_ == Restorability::Failed)) {
             host_.line("Warning: the backup is inconsistent: {}.", report_.warning);
         }
         if (restorability_ == Restorability::ByHand) {
@@ -563,6 +568,15 @@ private:
                 permit_.order.type == "host"
                     ? "schedule base backups with `volume backup -database postgres -schedule`"
                     : "write dump.sql to the volume with -before"
+            );
+        }
+        if (!report_.warning.empty() && !is_accepted) {
+            return failure(
+                "{}{}. If the volume holds only logs or uploads, accept such backups with `volume "
+                "backup -file-by-file {}`",
+                api::kInconsistentBackupError,
+                report_.warning,
+                permit_.order.name
             );
         }
         return {};

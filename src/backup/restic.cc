@@ -2,6 +2,7 @@
 
 #include "backup/confined_directory.h"
 #include "backup/restic_messages.h"
+#include "backup/restorability.h"
 #include "backup/volume_directory.h"
 #include "base/strings.h"
 #include "base/value_access.h"
@@ -319,12 +320,15 @@ std::vector<std::string> expired_snapshots(
     const std::vector<ResticSnapshot>& all,
     const std::string& series,
     std::int64_t keep,
-    bool counts_extra
+    bool counts_extra,
+    bool file_by_file
 ) {
     std::vector<std::string> out;
-    std::int64_t retained = 0;
+    std::int64_t good = 0;
+    std::int64_t failed = 0;
     for (auto one = all.rbegin(); keep > 0 && one != all.rend(); ++one) {
-        if (one->backup.series == series && retained == keep) {
+        std::int64_t& retained = has_failed(*one, file_by_file) ? failed : good;
+        if (one->backup.series == series && (good == keep || retained == keep)) {
             out.insert(out.begin(), one->backup.id);
         } else if (one->backup.series == series && (counts_extra || !one->is_extra)) {
             ++retained;
@@ -668,8 +672,7 @@ Result<std::string> Restic::retag(
     return marked->backup.id;
 }
 
-// Adding a snapshot needs no exclusive lock. Its tag hides it from version 0.3.0, and its time from
-// `restic restore latest`.
+// Adding a snapshot needs no exclusive lock. Its time hides it from `restic restore latest`.
 Result<void> Restic::add_label_snapshot(const std::string& id, const std::string& tags) {
     const std::vector<std::string> args{
         "backup",

@@ -43,12 +43,14 @@ struct ResticSnapshot {
 Result<std::vector<ResticSnapshot>> read_restic_snapshots(std::string_view json);
 
 /// Returns the IDs of the snapshots of `series` that are older than its newest `keep`; none if
-/// `keep` is 0. Extra ones count only if `counts_extra` is set.
+/// `keep` is 0. Extra ones count only if `counts_extra` is set. Failed ones count only towards a
+/// `keep` of their own, so that they displace no good backup.
 std::vector<std::string> expired_snapshots(
     const std::vector<ResticSnapshot>& all,
     const std::string& series,
     std::int64_t keep,
-    bool counts_extra = true
+    bool counts_extra = true,
+    bool file_by_file = false
 );
 
 /// Returns the snapshot whose ID starts with `id`. If `id` is empty, returns the newest snapshot of

@@ -17,6 +17,12 @@ Restorability restorability(const ResticSnapshot& backup) {
     return was_accepted ? Restorability::ByHand : Restorability::Failed;
 }
 
+bool has_failed(const ResticSnapshot& backup, bool file_by_file) {
+    return restorability(backup) == Restorability::Failed ||
+           (backup.backup.consistency == model::kInconsistentBackup && !backup.has_dump &&
+            !backup.has_before && !file_by_file);
+}
+
 const ResticSnapshot* newest_restorable(
     const std::vector<ResticSnapshot>& all, const std::string& series, Restorability worst
 ) {

@@ -25,6 +25,9 @@ enum class Restorability : unsigned char {
 
 Restorability restorability(const ResticSnapshot& backup);
 
+/// Returns true if the backup may not restore, unless a user accepts it with `file_by_file`.
+bool has_failed(const ResticSnapshot& backup, bool file_by_file);
+
 /// Returns true if a restore does not let PostgreSQL start on the backup's own files.
 inline bool has_unusable_database(const ResticSnapshot& backup) {
     return restorability(backup) >= Restorability::FromDump;

@@ -73,5 +73,20 @@ TEST(CommandEnd, DependsOnTheExitStatusAndNotOnWhatTheOutputMentions) {
     EXPECT_EQ(decode_command_end("", "exit code 1: the check could not run: why").obstacle, "why");
 }
 
+TEST(Restorability, FailedBackupsExpireOnlyEachOther) {
+    std::vector<ResticSnapshot> all;
+    for (const char* id : {"good1", "good2", "bad1", "bad2", "bad3"}) {
+        model::VolumeBackup& backup = all.emplace_back().backup;
+        backup.id = id;
+        backup.series = "one";
+        backup.consistency = id[0] == 'g' ? model::kConsistentBackup : model::kInconsistentBackup;
+    }
+    using Ids = std::vector<std::string>;
+    EXPECT_EQ(expired_snapshots(all, "one", 2), Ids{"bad1"});
+    EXPECT_EQ(expired_snapshots(all, "one", 2, true, true), (Ids{"good1", "good2", "bad1"}));
+    all.back().has_dump = true;
+    EXPECT_EQ(expired_snapshots(all, "one", 2), Ids{"good1"});
+}
+
 }  // namespace
 }  // namespace nl::backup

@@ -4,7 +4,12 @@
 #include "io/directory_identity.h"
 #include "io/files.h"
 
+#include <mntent.h>
+
 #include <algorithm>
+#include <array>
+#include <cstdio>
+#include <filesystem>
 
 namespace nl::io {
 
@@ -56,6 +61,63 @@ const MountEntry* mount_of_path(const std::vector<MountEntry>& table, const std:
         }
     }
     return out;
+}
+
+std::set<std::string> configured_mount_points(bool with_manual) {
+    std::set<std::string> out;
+    FILE* table = ::setmntent("/etc/fstab", "re");
+    if (table == nullptr) {
+        return out;
+    }
+    std::array<char, BUFSIZ> buffer{};
+    for (mntent mount{}; ::getmntent_r(table, &mount, buffer.data(), BUFSIZ) != nullptr;) {
+        if (with_manual || ::hasmntopt(&mount, "noauto") == nullptr) {
+            out.insert(strings::clean_path(mount.mnt_dir));
+        }
+    }
+    ::endmntent(table);
+    return out;
+}
+
+std::string unmounted_point_of(const std::string& path) {
+    const std::vector<MountEntry> table = read_mount_table();
+    std::error_code absent;
+    const std::string real = std::filesystem::weakly_canonical(path, absent).string() + "/";
+    for (const std::string& listed : configured_mount_points(true)) {
+        // Only a point that is not mounted is resolved, so that no file server is waited for.
+        if (!listed.starts_with('/') || std::ranges::contains(table, listed, &MountEntry::point)) {
+            continue;
+        }
+        const std::string point = std::filesystem::weakly_canonical(listed, absent);
+        if (!absent && real.starts_with(point + "/") &&
+            !std::ranges::contains(table, point, &MountEntry::point)) {
+            return listed;
+        }
+    }
+    return "";
+}
+
+bool has_local_data(const std::string& path) {
+    // Other file systems in user space, such as mergerfs, may be on local disks.
+    static constexpr auto kRemoteFuse = std::to_array<std::string_view>(
+        {"fuse.sshfs",
+         "fuse.glusterfs",
+         "fuse.ceph-fuse",
+         "fuse.juicefs",
+         "fuse.rclone",
+         "fuse.s3fs"}
+    );
+    const std::vector<MountEntry> table = read_mount_table();
+    const auto is_elsewhere = [&](const std::string& name) {
+        const MountEntry* mount = mount_of_path(table, name);
+        return mount != nullptr &&
+               (mount->point == "/run" ||
+                (mount->type.starts_with("fuse") ? std::ranges::contains(kRemoteFuse, mount->type)
+                                                 : mount->has_server()));
+    };
+    std::error_code absent;
+    return !is_elsewhere(path) && !std::filesystem::is_other(path, absent) &&
+           !is_elsewhere(std::filesystem::weakly_canonical(path, absent));
 }
 
 }  // namespace nl::io

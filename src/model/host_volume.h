@@ -125,6 +125,9 @@ struct TaskGroupHostVolumeClaim {
     std::string volume_name{};
     Index create_index{};
     Index modify_index{};
+    /// A static volume has no ID, so its claim names its node instead.
+    std::string node_id{};
+    std::string node_name{};
 
     NL_FIELDS(
         TaskGroupHostVolumeClaim,
@@ -136,7 +139,9 @@ struct TaskGroupHostVolumeClaim {
         (6, volume_id),
         (7, volume_name),
         (8, create_index),
-        (9, modify_index)
+        (9, modify_index),
+        (10, node_id),
+        (11, node_name)
     )
 };
 

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace nl::sched {
 namespace {
 
@@ -286,6 +288,14 @@ model::Plan Assembly::finish(Placer* placer) {
         }
         if (!eval_.failed_tg_allocs.empty()) {
             block(*placer);
+            const WallTime at = placer->disk_wait_end();
+            const auto is_due_then = [&](const model::Evaluation& eval) {
+                return eval.wait_until == at;
+            };
+            if (!at.is_zero() &&
+                std::ranges::none_of(in_.snapshot.evals_of_job(eval_.namespace_, eval_.job_id), is_due_then)) {
+                follow_up({.at = at, .triggered_by = "node-update", .allocs = {}});
+            }
         }
     }
     plan_.eval = std::move(eval_);

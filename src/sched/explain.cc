@@ -421,10 +421,7 @@ private:
             add("plan",
                 fmt::format("the group's claim to the volume \"{}\"", source),
                 [this, &source](const model::Node& node, state::Slot) -> Answer {
-                    const auto here = node.host_volumes.find(source);
-                    const std::string* why = here == node.host_volumes.end()
-                                                 ? nullptr
-                                                 : rules_.check_claim(source, here->second.id);
+                    const std::string* why = rules_.check_claim(node, source);
                     return why == nullptr
                                ? Answer{}
                                : Answer{Step(

@@ -16,6 +16,7 @@
 #include "state/queries/items.h"
 #include "state/queries/job_allocs.h"
 #include "state/queries/region_jobs.h"
+#include "state/queries/volume_claims.h"
 
 #include <fmt/format.h>
 
@@ -184,6 +185,10 @@ CountPass run_count_pass(
          .allocs = allocs,
          .deployment = deployment,
          .without_canaries = without_canaries,
+         .has_one_writer = [&](const model::TaskGroup& group) {
+             return group.update && group.update->canary > 0 &&
+                    state::volume_without_canaries(in.snapshot, *job, group) != nullptr;
+         },
          .eval_id = in.eval.id,
          .eval_priority = in.eval.priority,
          .now = in.now,

@@ -166,7 +166,11 @@ class Machine(Process):
 
     def install(self, *words):
         """Runs `install`, or the given command, and starts the agent."""
-        self.said = self.cli(*(words or ["install"])).stdout
+        if "-restore" in words:
+            self.said = self.refused(*words)
+            assert "start the agent, and run this command again" in self.said
+        else:
+            self.said = self.cli(*(words or ["install"])).stdout
         return self.start()
 
     def install_first(self, private_network=True):

@@ -142,12 +142,6 @@ Result<void> BackupRun::back_up(WallTime started) {
             fmt::join(names, ", ")
         );
     }
-    if (!inconsistent_.empty()) {
-        record_.summary += fmt::format(
-            "; the backups of these volumes are inconsistent, and `volume status` says why: {}",
-            fmt::join(inconsistent_, ", ")
-        );
-    }
     io::log_info("server", "wrote the cluster backup {}", record_.summary);
     if (is_scheduled_ && record_.plan.keep > 0) {
         const auto pruned = archive.prune(static_cast<std::size_t>(record_.plan.keep), id);
@@ -195,7 +189,7 @@ Result<void> BackupRun::back_up_only_state(const std::string& id) {
     NL_TRY(BackupManifest manifest, back_up_state(archive, id));
     manifest.store_volume = config.volume;
     manifest.has_only_state = true;
-    // Earlier releases restore only the layers that the manifest lists.
+    // Retention keeps the layers that a manifest lists.
     NL_TRY(const auto images, api::stored_images(context()));
     NL_TRY(auto present, archive.objects());
     for (const api::StoredImage& image : images) {
@@ -333,7 +327,7 @@ Result<void> BackupRun::back_up_volume(const server::BackupVolume& volume, const
     NL_TRY(const auto after, api::backup_status(context(), volume));
     NL_TRY(auto known, api::backup_record(context(), repository));
     if (const std::string& error = known.series[volume.series].error;
-        model::is_unrestorable_backup(error)) {
+        model::is_unrestorable_backup(error) || error.starts_with(api::kInconsistentBackupError)) {
         return fail(ErrorCode::Unavailable, "{}", error);
     }
     if (const std::string& damage = known.series[volume.series].damage; !damage.empty()) {
@@ -343,10 +337,6 @@ Result<void> BackupRun::back_up_volume(const server::BackupVolume& volume, const
     }
     if (api::last_backup_id(known, volume.series) != api::last_backup_id(before, volume.series) ||
         api::was_always_empty(known.series[volume.series])) {
-        if (!after.warning.empty() && !after.file_by_file &&
-            inconsistent_.size() < kRecordedProblemsMax) {
-            inconsistent_.push_back(volume.name);
-        }
         return {};
     }
     return fail(

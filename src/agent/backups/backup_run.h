@@ -63,8 +63,6 @@ private:
     std::int64_t store_version_{};
     /// The api::last_volume_change() that the saved state includes.
     std::int64_t volume_change_{};
-    /// The names of the volumes whose backups are inconsistent.
-    std::vector<std::string> inconsistent_;
 };
 
 }  // namespace nl::agent

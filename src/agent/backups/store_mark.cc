@@ -3,6 +3,7 @@
 #include "drivers/outputs/output_store.h"
 #include "io/file_system.h"
 #include "io/files.h"
+#include "io/mount_table.h"
 
 #include <algorithm>
 
@@ -75,7 +76,8 @@ api::StoreObservation observe_store(
             backups = std::max(backups, find_known_backup(path, pattern));
         }
     }
-    if (backups == Presence::Absent && !identity.accepts_any) {
+    if (backups == Presence::Absent &&
+        (!identity.accepts_any || !io::unmounted_point_of(path).empty())) {
         out.wrong_path = path;
         return out;
     }
@@ -105,6 +107,15 @@ Result<void> require_own_store(
 ) {
     if (seen.wrong_path.empty()) {
         return {};
+    }
+    if (const std::string point = io::unmounted_point_of(seen.wrong_path); !point.empty()) {
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "the directory {0} is not the store, because {1} is in /etc/fstab but is not mounted. "
+            "Run `mount {1}`, or remove its line",
+            seen.wrong_path,
+            point
+        );
     }
     return fail(
         ErrorCode::FailedPrecondition,

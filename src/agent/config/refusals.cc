@@ -10,6 +10,7 @@
 #include "drivers/oci/capabilities.h"
 #include "drivers/oci/oci_root.h"
 #include "io/files.h"
+#include "io/mount_table.h"
 #include "wire/value_json.h"
 
 #include <fmt/ranges.h>
@@ -301,6 +302,36 @@ private:
 
 std::vector<model::NodeProblem> default_refusals(const Config& config, const RefusalFacts& facts) {
     return Refusals(config, facts).list();
+}
+
+std::vector<std::string> volume_notices(const Config& config, const api::JobNeeds& needs) {
+    std::vector<std::string> out;
+    const auto add = [&](std::string_view kind, std::string_view change) {
+        const auto found = needs.kinds.find(std::string(kind));
+        if (found == needs.kinds.end() || !config.client) {
+            return;
+        }
+        for (const auto& [name, jobs] : found->second) {
+            const auto volume = config.client->host_volume.find(name);
+            if (volume == config.client->host_volume.end() ||
+                io::has_local_data(volume->second.path.value_or(""))) {
+                out.push_back(fmt::format(
+                    "The services that write the volume \"{}\"{} {}, set access_mode = "
+                    "\"single-node-multi-writer\" in the job's volume block.",
+                    name,
+                    jobs.empty() ? "" : fmt::format(", such as {},", fmt::join(jobs, ", ")),
+                    change
+                ));
+            }
+        }
+    };
+    add(need::kStaticVolume,
+        "will stay on the node where they run, and wait while it is drained or down. If any "
+        "node's volume will do");
+    add(need::kCanaryVolume,
+        "will be updated without canaries, and a changed job file with a canary will be refused. "
+        "Remove it, or, if two versions may share the files");
+    return out;
 }
 
 }  // namespace nl::agent

@@ -17,8 +17,6 @@
 namespace nl::api {
 namespace {
 
-/// One inconsistent backup is common, and the next is usually consistent again.
-constexpr std::int64_t kInconsistentBackupsMax = 3;
 /// A store that fails for a moment is not worth an alert.
 constexpr Duration kStoreNoticeDelay = seconds(30);
 
@@ -110,17 +108,6 @@ void add_volume_condition(
     ));
 }
 
-std::int64_t inconsistent_backups_in_a_row(const BackupRecord& record, const std::string& series) {
-    std::int64_t listed = 0;
-    for (const model::VolumeBackup& backup : record.backups) {
-        if (backup.series == series) {
-            listed = backup.consistency == model::kInconsistentBackup ? listed + 1 : 0;
-        }
-    }
-    // The listing lacks expired backups, and the count those of earlier releases.
-    return std::max(listed, record.series.at(series).inconsistent_count);
-}
-
 /// Adds the conditions that say why the volume's newest backup may not bring its data back.
 void add_unusable_backup(
     std::vector<server::Condition>& out,
@@ -164,6 +151,19 @@ void add_unusable_backup(
             ));
     } else if (is_scheduled && !advice.empty()) {
         add("/backup", series.error, "Let PostgreSQL make the backups: " + advice);
+    } else if (is_expected && advice.empty() && !series.file_by_file &&
+               lacks_consistency_and_dump(volume, series, context) &&
+               (series.error.empty() || series.error.starts_with(kInconsistentBackupError))) {
+        add("/inconsistent",
+            "its last backup is inconsistent: " + series.warning,
+            fmt::format(
+                "Remove the cause, and back up again. If the volume holds only logs or uploads, "
+                "accept such backups instead: {}",
+                volume_backup_command(
+                    volume, has_namesakes ? node_flag + " -file-by-file" : "-file-by-file"
+                )
+            ));
+        out.back().is_announced = !series.error.empty();
     } else if (is_scheduled && !series.error.empty()) {
         add("/failed",
             "its last backup failed: " + series.error,
@@ -175,21 +175,6 @@ void add_unusable_backup(
             "its backups cannot be read: " + record.scrub.error,
             "Let the store's key read them, or put back what the store has lost. This is checked "
             "again within an hour, or at once with: nomad-lite operator store verify -now");
-    }
-    if (!series.file_by_file && advice.empty() &&
-        lacks_consistency_and_dump(volume, series, context) &&
-        inconsistent_backups_in_a_row(record, volume.series) >= kInconsistentBackupsMax) {
-        add("/inconsistent",
-            fmt::format(
-                "its last {} backups are inconsistent: {}", kInconsistentBackupsMax, series.warning
-            ),
-            fmt::format(
-                "Remove the cause, and back up again. If the volume holds only logs or uploads, "
-                "accept such backups instead: {}",
-                volume_backup_command(
-                    volume, has_namesakes ? node_flag + " -file-by-file" : "-file-by-file"
-                )
-            ));
     }
 }
 

@@ -57,12 +57,11 @@ struct BackupSeries {
     bool has_dump{};
     /// When the store got its first backup of the volume; 0 if an earlier release made it.
     std::int64_t first_backup_time{};
-    /// How many of the latest backups were inconsistent, including those that have expired.
-    std::int64_t inconsistent_count{};
     /// True if a user has accepted inconsistent backups.
     bool file_by_file{};
     /// As in RepositoryFindings, until a backup has been made that does not depend on that data.
     std::string damage;
+    // Stored records may have a field 20.
     NL_FIELDS(
         BackupSeries,
         (1, backup_time),
@@ -84,7 +83,6 @@ struct BackupSeries {
         (17, restore_warning),
         (18, has_dump),
         (19, first_backup_time),
-        (20, inconsistent_count),
         (21, file_by_file),
         (22, damage)
     )

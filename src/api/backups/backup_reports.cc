@@ -140,7 +140,6 @@ void record_backup_findings(
     if (report.backup_id.empty()) {
         return;
     }
-    own.inconsistent_count = report.warning.empty() ? 0 : own.inconsistent_count + 1;
     scrub.findings.damaged_files = found.damaged_files;
     if (found.damage.empty()) {
         scrub.findings.has_broken_backups =

@@ -22,7 +22,7 @@ void record_packs(
     const model::BackupReport& report,
     const PackFacts& packs
 );
-/// Records the damage that a backup or a scrub has found, and counts inconsistent backups. It
+/// Records the damage that a backup or a scrub has found. It
 /// follows record_backup_report().
 void record_findings(
     BackupRecord& record,

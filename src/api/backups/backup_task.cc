@@ -396,8 +396,8 @@ Result<PermitFacts> permit_facts(const BackupTask& task, const Context& context)
         backup_repository_name(task.alloc.namespace_(), order.from_type, order.from_name);
     PermitFacts out;
     NL_TRY(out.store, store_identity(context, repository, order.action == model::kArchiveWal));
-    if (const auto volume = volume_of_task(task, context);
-        volume && order.action == model::kRestoreBackup) {
+    const auto volume = volume_of_task(task, context);
+    if (volume && order.action == model::kRestoreBackup) {
         NL_TRY(out.restore, restore_facts(*volume, order, context));
     }
     if (order.action == model::kArchiveWal) {
@@ -408,6 +408,8 @@ Result<PermitFacts> permit_facts(const BackupTask& task, const Context& context)
         out.own_archives.push_back(archiver.progress.id);
     }
     NL_TRY(const BackupRecord record, backup_record(context, repository));
+    out.file_by_file = volume && record.series.contains(volume->series) &&
+                       record.series.at(volume->series).file_by_file;
     out.packs = record.packs;
     out.findings = record.scrub.findings;
     out.findings.bytes_read = 0;

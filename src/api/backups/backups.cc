@@ -665,7 +665,11 @@ Outcome change_backup_settings(
         context,
         backup_repository_name(volume.namespace_, volume.type, volume.name),
         [id = volume.series, accepts = bool_member(body, "FileByFile")](BackupRecord& record) {
-            record.series[id].file_by_file = accepts;
+            BackupSeries& series = record.series[id];
+            series.file_by_file = accepts;
+            if (accepts && series.error.starts_with(kInconsistentBackupError)) {
+                series.error.clear();
+            }
         },
         [](const Context& c) -> Outcome { return write_empty(c.state.index()); }
     );

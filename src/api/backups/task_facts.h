@@ -13,6 +13,8 @@ namespace nl::api {
 
 /// Begins the last line of a restore that has skipped WAL archives.
 inline constexpr std::string_view kSkippedArchivesWarning = "Warning: the restore has skipped ";
+/// Begins the error of a backup that would have succeeded with `volume backup -file-by-file`.
+inline constexpr std::string_view kInconsistentBackupError = "the stored backup is inconsistent: ";
 /// Begins the line with which an export task says that its files can be downloaded.
 inline constexpr std::string_view kExportReadyPrefix = "Read from backup ";
 /// In the directory of a task: the files that it has restored, and for an export an empty file that
@@ -116,7 +118,17 @@ struct PermitFacts {
     PackFacts packs{};
     /// The findings of earlier jobs.
     RepositoryFindings findings{};
-    NL_FIELDS(PermitFacts, (1, store), (2, restore), (3, own_archives), (4, packs), (5, findings))
+    /// True if a user has accepted inconsistent backups of the volume.
+    bool file_by_file{};
+    NL_FIELDS(
+        PermitFacts,
+        (1, store),
+        (2, restore),
+        (3, own_archives),
+        (4, packs),
+        (5, findings),
+        (6, file_by_file)
+    )
 };
 
 struct ReportFacts {

@@ -9,6 +9,7 @@
 #include "base/strings.h"
 #include "base/value_access.h"
 #include "jobspec/driver_options.h"
+#include "model/allocation/volume_claim.h"
 #include "server/backups/store_mounts.h"
 #include "wire/value_json.h"
 
@@ -147,6 +148,29 @@ void add_task_needs(const model::Task& task, const AddNeed& add) {
     add_artifact_needs(task, add);
 }
 
+void add_volume_needs(
+    const model::Job& job,
+    const model::TaskGroup& group,
+    const model::Node& node,
+    const AddNeed& add
+) {
+    for (const auto& [label, request] : group.volumes) {
+        for (const auto& [name, volume] : node.host_volumes) {
+            if (request.per_alloc ? !name.starts_with(request.source + "[")
+                                  : name != request.source) {
+                continue;
+            }
+            if (volume.id.empty() && model::claims_volume(job, group, request)) {
+                add(need::kStaticVolume, name);
+            }
+            if (group.update && group.update->canary > 0 &&
+                model::has_one_writing_version(job, group, request)) {
+                add(need::kCanaryVolume, name);
+            }
+        }
+    }
+}
+
 Result<Look> get_job_needs(const Context& context, const Query& query) {
     const model::Node* node = node_by_id(context, query.id);
     if (node == nullptr) {
@@ -221,6 +245,9 @@ void JobNeeds::add(const model::Job& job, const model::Node* node, const StoreOw
         if (!excludes(group) && std::ranges::none_of(group.tasks, excludes)) {
             for (const model::Task& task : group.tasks) {
                 add_task_needs(task, record);
+            }
+            if (node != nullptr) {
+                add_volume_needs(job, group, *node, record);
             }
         }
     }

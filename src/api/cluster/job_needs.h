@@ -25,6 +25,10 @@ inline constexpr std::string_view kCredentials = "credentials";
 inline constexpr std::string_view kConfigFiles = "config_files";
 /// A job that no management token registered mounts the store. The value is the volume.
 inline constexpr std::string_view kStore = "store";
+/// A service claims the static volume that the value names.
+inline constexpr std::string_view kStaticVolume = "static_volume";
+/// A service's canaries would write the claimed volume that the value names.
+inline constexpr std::string_view kCanaryVolume = "canary_volume";
 inline constexpr std::string_view kTaskApi = "task_api";
 /// An isolated task without an image inherits variables. The value is one that it names, or "".
 inline constexpr std::string_view kVariable = "variable";

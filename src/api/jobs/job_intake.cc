@@ -5,6 +5,7 @@
 #include "api/handling/body.h"
 #include "api/handling/params.h"
 #include "api/images/stored_images.h"
+#include "api/jobs/canary_volumes.h"
 #include "api/jobs/change_mode_default.h"
 #include "api/jobs/job_cycles.h"
 #include "api/jobs/nomad_clients.h"
@@ -159,7 +160,10 @@ std::optional<Response> other_namespace(
     return text_response(
         400,
         fmt::format(
-            "mismatched request namespace: the request specifies \"{}\", but the job specifies \"{}\"", asked, own
+            "mismatched request namespace: the request specifies \"{}\", but the job specifies "
+            "\"{}\"",
+            asked,
+            own
         )
     );
 }
@@ -201,7 +205,10 @@ std::expected<Intake, Response> take_job(
     if (context.state && purpose == IntakeFor::Registration && is_from_nomad_library(request) &&
         !request.path.ends_with("/jobs/parse")) {
         const std::string ns = first_of(
-            {text_param(request, "namespace"), body.namespace_, text_at(body.job, {"Namespace"}), "default"}
+            {text_param(request, "namespace"),
+             body.namespace_,
+             text_at(body.job, {"Namespace"}),
+             "default"}
         );
         if (const auto stored = context.state.job(ns, text_at(body.job, {"ID"}))) {
             completed = body.job;
@@ -316,7 +323,12 @@ std::expected<Intake, Response> take_job(
         !state::has_private_network(context.state)) {
         out.errors.emplace_back("allow requires the private network; run `network enable` first");
     }
-    out.errors.insert(out.errors.end(), image_problems.begin(), image_problems.end());
+    out.errors.append_range(image_problems);
+    if (context.state && thorough) {
+        out.errors.append_range(
+            canary_volume_errors(context.state, out.job, !body.submission.is_null())
+        );
+    }
     out.warnings = jobspec::warnings_text(found.warnings);
     out.warning_list = std::move(found.warnings);
     return out;
@@ -375,7 +387,8 @@ Result<void> check_job_access(
                 !is_volume_of_job(job, volume, context)) {
                 return fail(
                     ErrorCode::PermissionDenied,
-                    "{}. This request requires a policy with host_volume \"{}\" {{ policy = \"{}\" }}",
+                    "{}. This request requires a policy with host_volume \"{}\" {{ policy = \"{}\" "
+                    "}}",
                     kPermissionDenied,
                     volume.source,
                     volume.read_only ? "read" : "write"
@@ -431,7 +444,8 @@ Result<void> check_registration(
     if (server::is_backup_job(job)) {
         // Its task would be given the keys of the store and of all backups.
         problems.push_back(fmt::format(
-            "the driver \"{}\" is reserved for jobs created by `volume backup` and `volume restore`",
+            "the driver \"{}\" is reserved for jobs created by `volume backup` and `volume "
+            "restore`",
             model::kBackupDriver
         ));
     }

@@ -193,7 +193,7 @@ bool show_backup_status(const Context& context, Doc status, const Pairs& head = 
         pairs.emplace_back("Warning", "the last backup is inconsistent: " + warning);
     }
     if (status["FileByFile"].flag()) {
-        pairs.emplace_back("File by File", "accepted, so inconsistent backups send no alert");
+        pairs.emplace_back("File by File", "accepted, so inconsistent backups succeed");
     }
     if (!head.empty()) {
         context.ui().line(key_values(head));
@@ -277,9 +277,7 @@ Result<int> set_file_by_file(const Context& context, Api& api, const std::string
         "Error changing the setting"
     );
     context.line(
-        "Inconsistent backups of \"{}\" are {}",
-        name,
-        accepts ? "accepted, and send no alert" : "reported again"
+        "Inconsistent backups of \"{}\" are {}", name, accepts ? "accepted" : "failures again"
     );
     return 0;
 }
@@ -654,8 +652,7 @@ void add_backup_commands(Registry& registry) {
         .text_flag("time", "With -files, list the last backup before this time.")
         .bool_flag(
             "file-by-file",
-            "Accept inconsistent backups of a volume of logs or uploads, so that they send no "
-            "alert; "
+            "Accept inconsistent backups of a volume of logs or uploads, so that they succeed; "
             "-file-by-file=false withdraws that. It makes no backup."
         )
         .bool_flag("verify", "Read all of the volume's backups in full and check their integrity.")

@@ -61,11 +61,7 @@ Result<int> show_cluster_backups(Context& context, Api& api) {
     }
     print_uncovered_mounts(context, status);
     warn_of_unsaved_recovery_key(context, status);
-    const int code = print_backup_problems(context, status);
-    // Servers of earlier releases send no conditions.
-    if (status["Conditions"].is_null()) {
-        return store_problem.empty() ? code : 1;
-    }
+    print_backup_problems(context, status);
     for (const Doc subject : status["Conditions"].list()) {
         const Doc verdict = subject["Verdict"];
         if (subject["Kind"].text() == "volume") {

@@ -17,6 +17,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <future>
 #include <set>
 #include <tuple>
 
@@ -146,6 +147,9 @@ Result<std::string> claimed_volume_node(
     );
     for (const Doc claim : Doc(claims).list()) {
         if (volumes.contains(claim["VolumeName"].text())) {
+            if (claim["VolumeID"].text().empty()) {
+                return claim["NodeID"].text();
+            }
             NL_TRY(
                 const Value volume,
                 api.find_if_allowed({"volume", "host", claim["VolumeID"].text()})
@@ -330,7 +334,10 @@ public:
 
     const std::string& id() const { return id_; }
     /// Call before run().
-    void pass_standard_input() { has_input_to_send_ = true; }
+    void pass_streams(bool with_input) {
+        needs_exact_output_ = true;
+        has_input_to_send_ = with_input;
+    }
 
     /// Returns the command's exit code.
     Result<int> run(
@@ -348,6 +355,7 @@ public:
         NL_TRY(const std::string network, join_tasks_network(parent["ID"].text(), source));
         Value job = one_off_job(parent, source, id_, node_, network, argv);
         NL_TRY_VOID(drop_unavailable_gpu(context_, api_, parent, source.task, job));
+        is_output_held_ = needs_exact_output_ && hold_task_output(*mutable_tasks(job).at(0));
         std::optional<StopOnInterrupt> interrupt;
         if (has_input_to_send_) {
             open_task_input(*mutable_tasks(job).at(0));
@@ -399,7 +407,8 @@ private:
         }
         if (input_failure_ && context_.env().now() - input_ended_at_ >= kOneOffExitReportedWithin) {
             return cancel(
-                "cannot pass standard input to the command (" + input_failure_->reason + ")"
+                "cannot pass standard input to the command (" + input_failure_->reason +
+                "); if it needs none, pass -i=false"
             );
         }
         return {};
@@ -435,6 +444,46 @@ private:
         return failure("{}. More: nomad-lite job status {}", why, id_);
     }
 
+    /// Takes the output from a session if it is held for one, and otherwise from the log.
+    Result<void> follow_output(const std::string& alloc, bool is_running) {
+        if (std::exchange(is_output_held_, false)) {
+            is_log_text_ = true;
+            session_ = std::async(std::launch::async, [=, this, ns = api_.settings().namespace_] {
+                return receive_task_output(context_, ns, alloc, task_);
+            });
+        }
+        if (session_.valid() && (!is_running || session_.wait_for(std::chrono::seconds(0)) ==
+                                                    std::future_status::ready)) {
+            NL_TRY(has_whole_output_, session_.get());
+        }
+        if (!session_.valid() && !has_whole_output_ && !relay_) {
+            relay_.emplace(context_, api_.settings(), alloc, task_, [this](std::string_view bytes) {
+                // Docker's log replaces each byte that is not UTF-8 with this character.
+                is_damaged_ = is_damaged_ || (is_log_text_ && bytes.contains("\uFFFD"));
+                output_(bytes);
+            });
+        }
+        return {};
+    }
+
+    Result<void> finish_log() {
+        const Result<void> copied = relay_->finish();
+        if (!copied && !needs_exact_output_) {
+            context_.ui().warn("The command's output may be incomplete: " + copied.error().message);
+        } else if (!copied) {
+            return failure_of(
+                copied.error(), "the command has ended, but its output is incomplete"
+            );
+        }
+        return is_damaged_
+                   ? failure(
+                         "the command has ended, but its output is damaged, because it came from "
+                         "Docker's log, which holds only text. Binary output needs a token with "
+                         "alloc-exec, and a connection that passes WebSockets"
+                     )
+                   : Result<void>();
+    }
+
     /// Returns the exit code once the command has finished.
     Result<std::optional<int>> poll(Doc alloc, Duration elapsed) {
         if (alloc.is_null() && elapsed > kOneOffPlacementTimeout) {
@@ -456,16 +505,13 @@ private:
             }
             return std::nullopt;
         }
-        if (!relay_) {
-            relay_.emplace(context_, api_.settings(), alloc["ID"].text(), task_, output_);
-        }
+        NL_TRY_VOID(follow_output(alloc["ID"].text(), status == "running"));
         if (status == "running") {
             return std::nullopt;
         }
         // A lost node has no more output, and neither has a task that never started.
-        const bool has_log = status != "lost" && !read_time(state["StartedAt"]).is_zero();
-        if (const auto copied = has_log ? relay_->finish() : Result<void>(); !copied) {
-            context_.ui().warn("The command's output may be incomplete: " + copied.error().message);
+        if (relay_ && status != "lost" && !read_time(state["StartedAt"]).is_zero()) {
+            NL_TRY_VOID(finish_log());
         }
         const auto exit =
             std::ranges::find(events, "Terminated", [](Doc event) { return event["Type"].text(); });
@@ -494,6 +540,13 @@ private:
     std::string task_;
     /// The node on which the command must run; empty if any node will do.
     std::string node_;
+    /// False if the output is only progress for people.
+    bool needs_exact_output_{};
+    bool is_output_held_{};
+    std::future<Result<bool>> session_;
+    bool has_whole_output_{};
+    bool is_log_text_{};
+    std::atomic<bool> is_damaged_{};
     std::optional<LogRelay> relay_;
     bool has_input_to_send_{};
     std::optional<InputFailure> input_failure_;
@@ -509,10 +562,6 @@ std::vector<std::string> one_off_argv(const GroupTask& source, const std::string
 }
 
 Result<int> run_job_once(Context& context, Api& api) {
-    const bool may_lose_input = !context.flags().given("i");
-    if (may_lose_input) {
-        NL_TRY_VOID(check_no_input_file(context));
-    }
     NL_TRY_OR(
         const Value job,
         api.get({"job", context.argument(0)}),
@@ -528,29 +577,10 @@ Result<int> run_job_once(Context& context, Api& api) {
         const std::vector<std::string> start = one_off_argv(source, argv.front());
         argv.insert(argv.erase(argv.begin()), start.begin(), start.end());
     }
-    // Docker's log replaces each byte that is not UTF-8 with this character.
-    std::atomic<bool> has_replacements{false};
-    OneOffRun run(context, api, context.argument(0) + "/run-", [&](std::string_view bytes) {
-        has_replacements = has_replacements || bytes.contains("\uFFFD");
-        context.env().out(bytes);
-    });
+    OneOffRun run(context, api, context.argument(0) + "/run-", context.env().out);
     print_progress(context, fmt::format("Running as the job {}.", run.id()));
-    if (context.on("i")) {
-        run.pass_standard_input();
-    }
-    NL_TRY(const int code, run.run(job, source, argv));
-    // By now, even a slow writer has begun.
-    if (may_lose_input) {
-        warn_of_piped_input(context);
-    }
-    if (has_replacements && source.task["Driver"].text() == "docker") {
-        context.warn_last(fmt::format(
-            "The output is probably damaged, because Docker's log holds only UTF-8 text. For "
-            "binary data, such as a dump, use `{} exec`.",
-            context.program()
-        ));
-    }
-    return code;
+    run.pass_streams(context.flags().given("i") ? context.on("i") : has_standard_input());
+    return run.run(job, source, argv);
 }
 
 }  // namespace
@@ -599,13 +629,16 @@ void add_job_run_once_commands(Registry& registry) {
             "volumes of one\n"
             "of the job's tasks. The job may be stopped or failing. The command's output and exit "
             "code are\n"
-            "passed through, and with -i its input too. A single argument may be a shell command "
-            "line.\n"
-            "If you interrupt this command without -i, the task continues until you stop its job."
+            "passed through, and so is its input from a pipe or a file. A single argument may be a "
+            "shell command line.\n"
+            "If you interrupt a command that has no input, the task continues until you stop its "
+            "job."
         )
         .example("job run-once shop python manage.py migrate")
-        .example("job run-once -i -task db shop psql -h db -U postgres < dump.sql")
-        .bool_flag("i", "Pass standard input to the command.")
+        .example("job run-once -task db shop psql -h db -U postgres < dump.sql")
+        .bool_flag(
+            "i", "Pass standard input to the command. Defaults to true for a pipe or a file."
+        )
         .text_flag("task", "The task to copy. Defaults to the job's first main task.");
 }
 

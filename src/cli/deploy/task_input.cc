@@ -5,6 +5,7 @@
 #include "cli/submit/stop_on_interrupt.h"
 #include "model/task_input.h"
 
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -29,44 +30,68 @@ bool is_docker_task(Doc task) {
     return task["Driver"].text() == "docker";
 }
 
-}  // namespace
-
-Result<void> check_no_input_file(const Context& context) {
-    struct stat input{};
-    if (::fstat(STDIN_FILENO, &input) != 0 || !S_ISREG(input.st_mode) || input.st_size == 0 ||
-        ::lseek(STDIN_FILENO, 0, SEEK_CUR) != 0) {
-        return {};
-    }
-    return failure(
-        "standard input is a file, but the command would not get it, so nothing was run: pass it "
-        "on with `{} job run-once -i`, or ignore it with -i=false",
-        context.program()
-    );
+void add_label(Value& task, const char* label) {
+    Value::Map labels = driver_map_option(task, "labels");
+    labels[label] = "true";
+    member_object(task, "Config")["labels"] = Value::List(1, Value(std::move(labels)));
 }
 
-void warn_of_piped_input(const Context& context) {
+}  // namespace
+
+bool has_standard_input() {
     struct stat input{};
-    int waiting = 0;
-    if (::fstat(STDIN_FILENO, &input) == 0 &&
-        (S_ISFIFO(input.st_mode) || S_ISSOCK(input.st_mode)) &&
-        ::ioctl(STDIN_FILENO, FIONREAD, &waiting) == 0 && waiting > 0) {
-        context.ui().warn(
-            "The command did not get the data on standard input. Use -i to pass it on, or -i=false "
-            "to hide this warning."
-        );
+    if (::fstat(STDIN_FILENO, &input) != 0) {
+        return false;
     }
+    if (S_ISREG(input.st_mode)) {
+        return input.st_size > 0 && ::lseek(STDIN_FILENO, 0, SEEK_CUR) == 0;
+    }
+    pollfd state{STDIN_FILENO, POLLRDHUP, 0};
+    int waiting = 0;
+    return (S_ISFIFO(input.st_mode) || S_ISSOCK(input.st_mode)) &&
+           (::poll(&state, 1, 0) == 0 ||
+            (::ioctl(STDIN_FILENO, FIONREAD, &waiting) == 0 && waiting > 0));
+}
+
+bool hold_task_output(Value& task) {
+    if (!is_docker_task(task)) {
+        return false;
+    }
+    add_label(task, model::kHeldOutputLabel);
+    // A terminal would change the data, and would not pass the end of the input on.
+    member_object(task, "Config").erase("tty");
+    return true;
+}
+
+Result<bool> receive_task_output(
+    const Context& context, const std::string& ns, const std::string& alloc, const std::string& task
+) {
+    bool has_begun = false;
+    // The session sends nothing, but the end of its input would detach it from the container.
+    const TerminalAccess silent{.read_available = [] { return std::optional(std::string()); }};
+    const auto code = run_exec_session(
+        context,
+        silent,
+        api_path({"client", "allocation", alloc, "exec"}),
+        {{"task", task},
+         {"namespace", ns},
+         {"tty", "false"},
+         {"command",
+          write_json(Value::List(1, Value(model::kTaskOutputCommand)), JsonStyle::Compact)}},
+        {.on_output = [&](bool, std::size_t) { has_begun = true; }}
+    );
+    if (!code && has_begun) {
+        return failure_of(code.error(), "the command's output is incomplete");
+    }
+    return code && *code == 0;
 }
 
 void open_task_input(Value& task) {
     const Value source = task;
     Value::Map& config = member_object(task, "Config");
     if (is_docker_task(source)) {
-        Value::Map labels = driver_map_option(source, "labels");
-        labels[model::kInputOnceLabel] = "true";
-        config["labels"] = Value::List(1, Value(std::move(labels)));
+        add_label(task, model::kInputOnceLabel);
         config["interactive"] = true;
-        // A terminal would change the data, and would not pass its end on.
-        config.erase("tty");
         // A client that loads a dump must reach its service by that service's name, as in Compose.
         if (const auto hosts = config.find("extra_hosts");
             hosts != config.end() && hosts->second.as_list() != nullptr) {

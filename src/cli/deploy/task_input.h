@@ -1,6 +1,5 @@
 #pragma once
-// Passes this process's standard input to the task of `job run-once`, or tells the user that it
-// stays unread.
+// Connects this process's standard streams to the task of `job run-once`.
 
 #include "cli/context.h"
 
@@ -9,11 +8,18 @@
 
 namespace nl::cli {
 
-/// Fails if standard input is a file with data that nothing has begun to read. A loop that reads a
-/// list from it has.
-Result<void> check_no_input_file(const Context& context);
-/// Warns if standard input is a pipe that holds data. It reads none of it.
-void warn_of_piped_input(const Context& context);
+/// Returns true if standard input is a pipe that is open or has data, or a file with data that
+/// nothing has begun to read. A loop that reads a list from the file has.
+bool has_standard_input();
+
+/// Changes the one-off `task`, so that its output waits for receive_task_output(). Returns false if
+/// there is no need, because the task's log has the output unchanged.
+bool hold_task_output(Value& task);
+/// Copies the held output of the running `task` to this process's until it ends. Returns false if
+/// the session could not begin, so that only the log has the output.
+Result<bool> receive_task_output(
+    const Context& context, const std::string& ns, const std::string& alloc, const std::string& task
+);
 
 /// Changes the one-off `task`, so that its command reads what send_task_input() sends.
 void open_task_input(Value& task);

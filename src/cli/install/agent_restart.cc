@@ -179,6 +179,11 @@ Result<void> AgentRestart::check_defaults() const {
          .is_upgrade = changes_defaults}
     );
     print_problems(context_->ui(), refusals);
+    if (changes_defaults && needs) {
+        for (const std::string& notice : agent::volume_notices(*config_, *needs)) {
+            context_->line("{}", notice);
+        }
+    }
     if (refusals.empty() || !changes_defaults || context_->on("force")) {
         return {};
     }

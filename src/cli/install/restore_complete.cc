@@ -85,7 +85,8 @@ Result<Value> restore_server_volumes(
     Api& api,
     const agent::BackupManifest& manifest,
     const std::string& target,
-    const Context& command
+    const Context& command,
+    std::vector<std::string>& missing
 ) {
     // An earlier run of this command may have been interrupted. What it fails to restore is
     // retried.
@@ -98,12 +99,12 @@ Result<Value> restore_server_volumes(
             continue;
         }
         if (target.empty()) {
-            local.error(
+            missing.push_back(fmt::format(
                 "The volume \"{0}\" was not restored, because this machine runs no node. Its jobs "
                 "wait until you run `volume restore -namespace {1} -to NODE {0}`.",
                 volume["Name"].text(),
                 volume["Namespace"].text()
-            );
+            ));
         } else {
             ids.push_back(volume["ID"].value());
         }
@@ -178,9 +179,13 @@ void print_unrestored_volumes(
     }
 }
 
-/// Returns the operation that has restored the volumes, or null.
+/// Returns the operation that has restored the volumes, or null. `missing` receives a sentence
+/// about each image or volume that another command has to bring back.
 Result<Value> restore_through_api(
-    const Context& context, const install::Machine& machine, const agent::Config& config
+    const Context& context,
+    const install::Machine& machine,
+    const agent::Config& config,
+    std::vector<std::string>& missing
 ) {
     const std::string data = machine.at(install::kInstalledData);
     const std::string snapshot = data + agent::kRestoreSnapshotFile;
@@ -208,9 +213,7 @@ Result<Value> restore_through_api(
     }));
     // Jobs are placed again as soon as the old servers' nodes are gone.
     NL_TRY(const RestoreSource source, open_restore_source(context));
-    NL_TRY(
-        const auto missing_images, restore_needed_images(*api, machine, source, manifest.region)
-    );
+    NL_TRY(missing, restore_needed_images(*api, machine, source, manifest.region));
     if (loads_state) {
         NL_TRY_VOID(remove_old_servers(*api, manifest));
         NL_TRY_VOID(io::remove_file(snapshot));
@@ -221,12 +224,10 @@ Result<Value> restore_through_api(
         const std::string own_id,
         install::is_node(config) ? own_node_id(*api) : Result<std::string>()
     );
-    Result<Value> operation = restore_server_volumes(local, *api, manifest, own_id, context);
+    Result<Value> operation =
+        restore_server_volumes(local, *api, manifest, own_id, context, missing);
     if (operation) {
         NL_TRY_VOID(print_steps_after_restore(context, *api, own_id));
-    }
-    for (const std::string& warning : missing_images) {
-        context.ui().warn(warning);
     }
     print_unrestored_volumes(context, describe_unrestored_volumes(*api, source, own_id));
     NL_TRY_VOID(operation);
@@ -242,8 +243,7 @@ Result<void> complete_restore(
 ) {
     const agent::ClusterFiles files{machine.at(install::kInstalledClusterFiles)};
     if (!io::exists(files.address())) {
-        context.line("\nThe restore is not complete: start the agent, and run this command again.");
-        return {};
+        return failure("The restore is not complete: start the agent, and run this command again.");
     }
     // The agent deletes this file when it stops, and writes it when it starts.
     const auto agent_start_time = [&] {
@@ -251,9 +251,10 @@ Result<void> complete_restore(
         return std::filesystem::last_write_time(files.address(), missing);
     };
     Result<Value> done;
+    std::vector<std::string> missing;
     for (int restarts = 0; restarts <= kRestoreRestartsMax; ++restarts) {
         const auto started = agent_start_time();
-        done = restore_through_api(context, machine, config);
+        done = restore_through_api(context, machine, config, missing);
         if (done || agent_start_time() == started) {
             break;
         }
@@ -267,7 +268,10 @@ Result<void> complete_restore(
     }
     const Environment env = local_agent_environment(context, machine, files);
     NL_TRY(const Context local, context.routed("job status", {}, &env));
-    return await_unchecked_databases(local, *done);
+    NL_TRY_VOID(await_unchecked_databases(local, *done));
+    return missing.empty()
+               ? Result<void>()
+               : failure("The cluster runs, but some data is not back.\n{}", join(missing, "\n"));
 }
 
 }  // namespace nl::cli

@@ -41,7 +41,7 @@ Result<int> run_store_apply(Context& context) {
     Value::Map body = Doc(store).map();
     body["Force"] = context.on("force");
     NL_TRY_OR(
-        Value test,
+        const Value test,
         api->put({"operator", "store"}, {}, std::move(body)),
         "Error updating the storage configuration"
     );
@@ -49,16 +49,6 @@ Result<int> run_store_apply(Context& context) {
     const std::string kind = Doc(store)["Kind"].text();
     if (kind != "nodes") {
         offer_cluster_backups(context, *api, Doc(before)["Kind"].text() == "nodes");
-    }
-    // Servers of earlier releases test only the settings that they have saved.
-    const bool is_saved_untested = kind == "s3" && Doc(test)["Tested"].is_null();
-    if (is_saved_untested) {
-        auto tested = api->put({"operator", "store", "test"});
-        if (!tested) {
-            context.ui().warn("The store could not be tested: " + tested.error().message);
-            return 0;
-        }
-        test = std::move(*tested);
     }
     if (const std::string problem = Doc(test)["Problem"].text(); !problem.empty()) {
         const std::string message =

@@ -91,7 +91,7 @@ ItemLimits with_default_memory(ItemLimits limits, const std::vector<model::Submi
         limit * millicores / model::kMillicoresPerCore,
         reserved * millicores / model::kMillicoresPerCore
     );
-    // An older node would make the reservation the limit.
+    // A node whose items cannot share cores would make the reservation the limit.
     if (!std::ranges::all_of(nodes, [](const model::SubmitterNode& node) {
             return node.shares_cores;
         })) {

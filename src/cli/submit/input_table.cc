@@ -232,25 +232,6 @@ Result<void> check_table_header(InputTable& table) {
     return {};
 }
 
-/// Returns true if the braces from `open` to `close` enclose a name that is a part of a path, as in
-/// out/{name}, {name}.txt or > {name}. The programs of awk and sed have braces after a slash too.
-bool is_name_in_path(std::string_view word, std::size_t open, std::size_t close) {
-    constexpr std::array<std::string_view, 7> kStatements{
-        "print", "next", "exit", "getline", "p", "d", "q"
-    };
-    constexpr std::string_view kSeparators = " \t\n;|&()<>";
-    const std::string_view name = word.substr(open + 1, close - open - 1);
-    if (name.find_first_of(",;:$=()\"'") != std::string_view::npos || name.contains("..") ||
-        std::ranges::count(kStatements, strings::split(strings::trim(name), " ").front()) > 0) {
-        return false;
-    }
-    const std::size_t start = word.find_last_of(kSeparators, open) + 1;
-    const std::string_view path =
-        word.substr(start, word.find_first_of(kSeparators, close) - start);
-    return path.find_first_of("/.") != std::string_view::npos ||
-           strings::trim_right(word.substr(0, start)).ends_with('>');
-}
-
 /// Returns what the braces enclose that name no column, each with whether it is a part of a path,
 /// and whether any braces name a column by its name.
 std::pair<std::map<std::string, bool>, bool> unknown_column_names(
@@ -308,7 +289,26 @@ Result<void> check_header_is_right(const InputTable& table, const std::string& w
 
 }  // namespace
 
-Result<InputTable> read_input_table(std::string bytes, std::string name) {
+bool is_name_in_path(std::string_view word, std::size_t open, std::size_t close) {
+    constexpr std::array<std::string_view, 7> kStatements{
+        "print", "next", "exit", "getline", "p", "d", "q"
+    };
+    constexpr std::string_view kSeparators = " \t\n;|&()<>";
+    const std::string_view name = word.substr(open + 1, close - open - 1);
+    if (name.find_first_of(",;:$=()\"'") != std::string_view::npos || name.contains("..") ||
+        std::ranges::count(kStatements, strings::split(strings::trim(name), " ").front()) > 0) {
+        return false;
+    }
+    const std::size_t start = word.find_last_of(kSeparators, open) + 1;
+    const std::string_view path =
+        word.substr(start, word.find_first_of(kSeparators, close) - start);
+    return path.find_first_of("/.") != std::string_view::npos ||
+           strings::trim_right(word.substr(0, start)).ends_with('>');
+}
+
+Result<InputTable> read_input_table(
+    std::string bytes, std::string name, std::string_view comments
+) {
     NL_TRY(std::string text, hcl::user_text(std::move(bytes), name));
     // A file that was converted twice has two carriage returns.
     text = strings::replace_all(strings::replace_all(text, "\r\r\n", "\n"), "\r\n", "\n");
@@ -316,6 +316,24 @@ Result<InputTable> read_input_table(std::string bytes, std::string name) {
     NL_TRY(SplitTable split, split_at_separator(text, name));
     if (!split.error.empty()) {
         return failure("{}: {}", name, split.error);
+    }
+    // A value in quotes is data, so this looks at the line itself.
+    const auto lines = strings::split(text, "\n");
+    const std::size_t header = split.rows.empty() ? 0 : split.rows.front().line;
+    const auto is_comment = [&](const TableRow& row) {
+        return row.line > header && strings::trim(lines.at(row.line - 1)).starts_with('#');
+    };
+    if (const auto row = std::ranges::find_if(split.rows, is_comment);
+        row != split.rows.end() && comments.empty()) {
+        return failure(
+            "{}: line {} begins with #. To leave such rows out, add -comments=skip. If they are "
+            "data, add -comments=run",
+            name,
+            row->line
+        );
+    }
+    if (comments == "skip") {
+        std::erase_if(split.rows, is_comment);
     }
     if (split.rows.size() < 2) {
         return failure(
@@ -338,21 +356,38 @@ Result<InputTable> read_input_table(std::string bytes, std::string name) {
 }
 
 Result<std::vector<std::string>> check_column_names(
-    const InputTable& table, std::span<const std::string> words
+    const InputTable& table,
+    std::span<const std::string> words,
+    std::span<const std::string> outputs
 ) {
     constexpr std::size_t kCharactersPerTypo = 3;
     const std::vector<std::string>& columns = table.header.values;
-    const auto [unknown, has_known_name] = unknown_column_names(words, columns);
+    auto [unknown, has_known_name] = unknown_column_names(words, columns);
+    const auto [unknown_in_outputs, has_known_output] = unknown_column_names(outputs, columns);
+    has_known_name = has_known_name || has_known_output;
+    for (const std::string& name : unknown_in_outputs | std::views::keys) {
+        unknown[name] = true;
+    }
     std::vector<std::string> warnings;
     for (const auto& [name, is_in_path] : unknown) {
         if (!has_known_name && !is_whole_number(name)) {
             NL_TRY_VOID(check_header_is_right(table, name));
         }
+        // All rows would share that file.
+        if (is_in_path) {
+            return failure(
+                "{{{}}} in a path names no column of {}. The columns are: {}. If the command needs "
+                "these braces, build the name in a script",
+                name,
+                table.name,
+                one_line(model::join_row(columns), 2 * kQuotedCellWidth)
+            );
+        }
         const auto is_near = [typed = lower_case(name)](const std::string& column) {
             return strings::edit_distance(lower_case(column), typed) <=
                    typed.size() / kCharactersPerTypo;
         };
-        if (is_in_path || is_whole_number(name) || std::ranges::any_of(columns, is_near)) {
+        if (is_whole_number(name) || std::ranges::any_of(columns, is_near)) {
             warnings.push_back(fmt::format(
                 "{{{}}} names no column of {}, so it stays as it is. The columns are: {}",
                 name,

@@ -28,12 +28,22 @@ struct InputTable {
     std::vector<std::string> warnings{};
 };
 
-Result<InputTable> read_input_table(std::string bytes, std::string name);
+/// `comments` says what a row that begins with # is: "skip", "run", or "" for an error.
+Result<InputTable> read_input_table(
+    std::string bytes, std::string name, std::string_view comments = ""
+);
 
-/// Examines the braces in `words` that name no column. They stay as they are, so it returns only
-/// warnings, unless they show that the header was misread.
+/// Returns true if the braces from `open` to `close` enclose a name that is a part of a path, as in
+/// out/{name}, {name}.txt or > {name}. The programs of awk and sed have braces after a slash too.
+bool is_name_in_path(std::string_view word, std::size_t open, std::size_t close);
+
+/// Examines the braces in the command's `words` and in the names of its `outputs` that name no
+/// column. In a path they are an error, and so are those that show that the header was misread.
+/// Others stay as they are, and it returns warnings about them.
 Result<std::vector<std::string>> check_column_names(
-    const InputTable& table, std::span<const std::string> words
+    const InputTable& table,
+    std::span<const std::string> words,
+    std::span<const std::string> outputs = {}
 );
 
 }  // namespace nl::cli

@@ -93,15 +93,15 @@ TEST(InputTable, AHeaderThatTheCommandDoesNotNameIsShown) {
     EXPECT_EQ(check_column_names(*table, std::vector<std::string>{"{Results}"})->size(), 0U);
 }
 
-TEST(InputTable, AnUnknownNameGetsAWarningOnlyInAPath) {
+TEST(InputTable, AnUnknownNameIsAnErrorOnlyInAPath) {
     const Result<InputTable> table = read_input_table("sample,size\nx,1\n", "t.csv");
     ASSERT_TRUE(table.has_value());
-    const auto warnings = [&](const std::string& word) {
-        return check_column_names(*table, std::vector<std::string>{"{size}", word})->size();
+    const auto check = [&](const std::string& word) {
+        return check_column_names(*table, std::vector<std::string>{"{size}", word});
     };
     for (const char* word :
          {"out/{name}", "{name}.txt", "seq 3 > {name}", "--out=a/{my name}/b", "cp {name/.} x"}) {
-        EXPECT_EQ(warnings(word), 1U) << word;
+        EXPECT_FALSE(check(word).has_value()) << word;
     }
     for (const char* word :
          {"awk '{print}' > out/{sample}.txt",
@@ -111,8 +111,19 @@ TEST(InputTable, AnUnknownNameGetsAWarningOnlyInAPath) {
           "cp a.{txt,csv} out/",
           "ls out/{a..c}",
           "jq {name} a.json"}) {
-        EXPECT_EQ(warnings(word), 0U) << word;
+        EXPECT_EQ(check(word), std::vector<std::string>()) << word;
     }
+    EXPECT_FALSE(check_column_names(*table, {}, std::vector<std::string>{"{name}"}).has_value());
+}
+
+TEST(InputTable, ARowThatBeginsWithAHashNeedsADecision) {
+    const std::string text = "#name,size\nx,1\n# y,2\n\"#z\",3\n";
+    EXPECT_TRUE(table_as_read(text).contains("line 3 begins with #"));
+    EXPECT_EQ(read_input_table(text, "t.csv", "run")->rows.size(), 3U);
+    const Result<InputTable> skipped =
+        read_input_table(text + "# a, wide, note\n", "t.csv", "skip");
+    ASSERT_EQ(skipped->rows.size(), 2U);
+    EXPECT_EQ(skipped->rows.back().values.front(), "#z");
 }
 
 TEST(InputTable, TheCommandRevealsATitleThatFits) {

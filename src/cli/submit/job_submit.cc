@@ -5,6 +5,7 @@
 #include "base/strings.h"
 #include "cli/batch_queue/batch_queue.h"
 #include "cli/context.h"
+#include "cli/deploy/engine_query.h"
 #include "cli/deploy/image_packer.h"
 #include "cli/deploy/job_images.h"
 #include "cli/requests/decode.h"
@@ -27,6 +28,7 @@
 #include "cli/submit/submitter_environment.h"
 #include "drivers/files/file_times.h"
 #include "model/runs/item_template.h"
+#include "model/runs/submit_marks.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
 
@@ -99,7 +101,7 @@ Result<void> limit_to_cores(const Context& context, Api& api, Submission& submis
     if (submission.limits.max_parallel || nodes.is_null()) {
         return {};
     }
-    // Only older servers apply this number.
+    // The servers take this number only as the mark of a default (model/runs/submitted.h).
     submission.limits.max_parallel = total > 0 ? total : std::ssize(submission.inputs);
     submission.has_default_limit = true;
     if (total > 0 && total < std::ssize(submission.inputs)) {
@@ -219,7 +221,12 @@ void announce_pause(const Context& context, Api& api, const model::JobItems& bef
 }
 
 Result<int> register_submitted_job(
-    const Context& context, Api& api, Value job, std::string directory, Value::Map request
+    const Context& context,
+    Api& api,
+    Value job,
+    std::string directory,
+    Value::Map request,
+    Value::Map stamps
 ) {
     NL_TRY_VOID(add_predecessors(context, api, job));
     NL_TRY(SubmittedJob submitted, submitted_job_of(std::move(job), std::move(directory)));
@@ -250,6 +257,18 @@ Result<int> register_submitted_job(
     if (!reply.warnings.empty()) {
         context.ui().warn(reply.warnings);
     }
+    if (!stamps.empty()) {
+        model::ScalingEvent note{
+            .message = "job submit recorded the sizes and times of the inputs"
+        };
+        note.meta[model::kInputStampsMeta] = std::move(stamps);
+        // The job is running, and without them, -reread asks about every newer file.
+        if (const auto recorded = add_submission_note(api, submitted, note); !recorded) {
+            context.ui().warn(
+                "Cannot record the inputs' sizes and times: " + recorded.error().message
+            );
+        }
+    }
     announce_pause(context, api, before);
     return context.on("wait") ? wait_for_submitted_job(context, api, submitted)
                               : leave_submitted_job(context, api, submitted);
@@ -277,9 +296,14 @@ Result<int> submit_here(
     NL_TRY(options.files, read_output_flags(context, files));
     NL_TRY(HereRequest here, prepare_here_job(context, api, options));
     record_input_source(files, true, here.job);
+    if (!context.on("allow-background")) {
+        member_object(here.job, "Meta")[model::kBackgroundFailsMeta] = "true";
+    }
     warn_of_ignored_environment(context, added);
     NL_TRY_VOID(write_proof(here.proof));
-    return register_submitted_job(context, api, std::move(here.job), ".", std::move(here.request));
+    return register_submitted_job(
+        context, api, std::move(here.job), ".", std::move(here.request), stamp_inputs(files)
+    );
 }
 
 /// It needs no cluster, and checks the same files as a submission.
@@ -311,17 +335,15 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
         return context.usage_error(environment.error().message);
     }
     // It comes first, because it also explains a pattern that matches nothing yet.
-    warn_of_early_inputs(context);
+    NL_TRY_VOID(check_inputs_are_complete(context, input_source_of_flags(context)));
     NL_TRY(const FileSelection selection, file_selection_of_flags(context));
     NL_TRY(const SubmittedFiles files, select_submitted_files(context, selection));
     warn_of_slurm_directives(context);
-    warn_of_parallel_syntax(context);
-    if (!context.on("here")) {
-        warn_of_other_placeholders(context);
-    }
+    NL_TRY_VOID(check_other_placeholders(context));
     if (context.on("dry-run")) {
         return print_item_commands(context, files);
     }
+    NL_TRY_VOID(check_no_unread_input(context));
     NL_TRY(Api* const api, context.api());
     if (context.on("here")) {
         return submit_here(context, *api, files, *environment, limits);
@@ -339,6 +361,8 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
         .environment = *environment,
     };
     NL_TRY_VOID(limit_to_cores(context, *api, submission));
+    // A file that changes during the upload then counts as changed.
+    Value::Map stamps = stamp_inputs(files);
     if (files.upload) {
         NL_TRY_VOID(upload_submitted_files(context, *api, files, submission));
     }
@@ -369,7 +393,8 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
         std::move(directory),
         {{"Submission", Value::Map{{"Source", file}, {"Format", "hcl2"}}},
          {"EnforceIndex", true},
-         {"JobModifyIndex", 0}}
+         {"JobModifyIndex", 0}},
+        std::move(stamps)
     );
 }
 
@@ -432,8 +457,47 @@ Result<void> change_inputs(
 constexpr const char* kFractionNeedsHere =
     "a fraction for -cpus requires -here; other items share cores unless -cpus is given";
 
+/// Handles a job whose items have all succeeded. Returns true if it has to run again nevertheless,
+/// because a job of its -after has.
+Result<bool> is_finished_job_stale(
+    const Context& context, Api& api, const SubmittedJob& submitted
+) {
+    const std::string& id = submitted.spec.id;
+    const Query summary{{"summary", "true"}};
+    NL_TRY(auto items, decode_response<model::JobItems>(api.find({"job", id, "items"}, summary)));
+    if (items.total == 0 || items.succeeded < items.total) {
+        return false;
+    }
+    NL_TRY(items, decode_response<model::JobItems>(api.get({"job", id, "items"})));
+    std::int64_t ended = 0;
+    for (const model::JobItem& item : items.items) {
+        ended = std::max(ended, item.end_time);
+    }
+    NL_TRY(const std::string newer, newer_predecessor(context, api, submitted, ended));
+    const std::string again = command_to_run_again(context, submitted);
+    if (newer.empty()) {
+        context.ui().warn(fmt::format(
+            "Nothing runs, because {} has succeeded. To run all of it again: {}", id, again
+        ));
+        return false;
+    }
+    if (model::submission_of(submitted.spec).is_array) {
+        return failure(
+            "Nothing runs, because all items of {} have succeeded. But {} has run since, so their "
+            "results may be out of date. To run all of them again: {}",
+            id,
+            newer,
+            again
+        );
+    }
+    print_progress(
+        context, fmt::format("The command runs again, because {} has run since.", newer)
+    );
+    return true;
+}
+
 Result<int> resume_submitted_job(
-    const Context& context, Api& api, SubmittedJob submitted, const ItemLimits& limits
+    Context& context, Api& api, SubmittedJob submitted, const ItemLimits& limits
 ) {
     const model::Submission submission = model::submission_of(submitted.spec);
     if (limits.millicores && !submission.runs_as_submitter) {
@@ -454,11 +518,11 @@ Result<int> resume_submitted_job(
         mention_changed_source(context, submitted);
     }
     if (context.on("dry-run")) {
-        return print_resume_plan(context, api, submitted, reread ? &reread->changes : nullptr);
+        return print_resume_plan(context, api, submitted, reread ? &*reread : nullptr);
     }
     Value::Map request{{"Resume", true}};
     if (reread) {
-        NL_TRY_VOID(announce_input_changes(context, api, submitted, reread->changes));
+        NL_TRY_VOID(announce_input_changes(context, api, submitted, *reread));
         request["KeepResults"] = true;
     }
     NL_TRY_VOID_OR(await_stopped_items(context, api, submitted), "Error reading the items");
@@ -468,15 +532,36 @@ Result<int> resume_submitted_job(
         NL_TRY_VOID(change_inputs(context, api, reread->files, next));
         submitted.directory = next.directory;
     }
-    NL_TRY_VOID_OR(
-        discard_lost_results(context, api, submitted), "Error checking the earlier results"
+    NL_TRY_OR(
+        const bool has_lost_results,
+        discard_lost_results(context, api, submitted),
+        "Error checking the earlier results"
     );
+    bool needs_new_run = reread && !reread->edited.changed.empty();
+    if (needs_new_run) {
+        NL_TRY_VOID_OR(discard_edited_results(api, submitted, *reread), "Error resuming the job");
+    } else if (!has_lost_results && !(reread && reread->has_changes())) {
+        NL_TRY(needs_new_run, is_finished_job_stale(context, api, submitted));
+    }
+    if (needs_new_run) {
+        member_object(next.job, "Meta")[model::kRerunMeta] = std::to_string(submitted.spec.version);
+    }
+    if (context.on("allow-background") &&
+        member_object(next.job, "Meta").erase(model::kBackgroundFailsMeta) > 0 &&
+        submission.is_array) {
+        request["KeepResults"] = true;
+    }
     warn_of_unenforced_memory(context, api, submitted.task().driver);
     NL_TRY_VOID_OR(record_explicit_limit(api, submitted, limits), "Error setting -max-parallel");
     change_item_limits(next.job, with_rescaled_memory(limits, submitted.task()));
     next.job.as_map()->insert_or_assign("Stop", false);
     return register_submitted_job(
-        context, api, std::move(next.job), next.directory, std::move(request)
+        context,
+        api,
+        std::move(next.job),
+        next.directory,
+        std::move(request),
+        reread ? std::move(reread->edited.stamps) : Value::Map()
     );
 }
 
@@ -572,6 +657,14 @@ void add_job_submit_commands(Registry& registry) {
             "{NAME} and {1} are its columns."
         )
         .list_flag("each-value", "Run the command for this input. Repeat the flag for each one.")
+        .text_flag("comments", "With -each-row, skip or run the rows that begin with #.")
+        .bool_flag(
+            "allow-background",
+            "With -here, let an item succeed although processes that it left behind were killed."
+        )
+        .bool_flag(
+            "inputs-complete", "Expand -each now, although a job of -after has not finished."
+        )
         .text_flag("name", "The readable part of the job's ID. Defaults to the command's name.")
         .bool_flag(
             "dry-run",
@@ -631,6 +724,11 @@ void add_job_submit_commands(Registry& registry) {
             "reread",
             "With -resume, read the inputs again. New and changed ones run, and removed ones do "
             "not."
+        )
+        .text_flag(
+            "touched",
+            "With -reread, run or keep the items of large files that have a new time but the same "
+            "size."
         )
         .alias("submit");
     add_batch_queue_submit_form(registry);

@@ -18,6 +18,7 @@ namespace {
 constexpr std::array<const char*, 3> kSourceLabels{"each", "each-line", "each-row"};
 /// The absolute path of the directory in which an isolated job's inputs were found.
 constexpr const char* kSourceDirectoryLabel = "each-directory";
+constexpr const char* kCommentsLabel = "comments";
 constexpr std::size_t kSourceLabelBytesMax = 4096;
 
 /// Returns "" if the values do not fit into a label.
@@ -59,6 +60,9 @@ void record_input_source(const SubmittedFiles& files, bool is_here, Value& job) 
     for (const char* name : kSourceLabels) {
         meta->erase(key(name));
     }
+    if (!files.source.comments.empty()) {
+        meta->insert_or_assign(key(kCommentsLabel), files.source.comments);
+    }
     const std::string label = source_label(values_to_record(files.source));
     if (!label.empty()) {
         meta->emplace(key(files.source.flag), label);
@@ -84,6 +88,7 @@ FileSelection recorded_selection(const SubmittedJob& submitted) {
             out.source = {flag, {lines.begin(), lines.end()}};
         }
     }
+    out.source.comments = submission.labels[kCommentsLabel];
     for (const std::string& pattern : submitted.group().output) {
         out.collect.emplace_back(model::output_short_name(pattern));
     }

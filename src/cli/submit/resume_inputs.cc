@@ -7,6 +7,7 @@
 #include "cli/output/tables.h"
 #include "cli/requests/decode.h"
 #include "cli/runs/submission_view.h"
+#include "cli/submit/input_notices.h"
 #include "cli/submit/output_files.h"
 #include "cli/submit/recorded_source.h"
 #include "model/answers/item_responses.h"
@@ -16,6 +17,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <set>
 
 namespace nl::cli {
@@ -42,11 +44,11 @@ Result<InputChanges> changes_of_files(const SubmittedJob& submitted, const Submi
     return compare_inputs(own_inputs(submitted), inputs);
 }
 
-std::string count_of_changes(const InputChanges& changes) {
+std::string count_of_changes(const InputChanges& changes, std::size_t edited = 0) {
+    const std::size_t count = changes.added() + edited;
     return fmt::format(
         "{} new or changed, and {} removed or replaced",
-        plural(static_cast<std::int64_t>(changes.added()), "input") +
-            (changes.added() == 1 ? " is" : " are"),
+        plural(static_cast<std::int64_t>(count), "input") + (count == 1 ? " is" : " are"),
         fmt::format("{} {}", changes.removed.size(), changes.removed.size() == 1 ? "is" : "are")
     );
 }
@@ -61,7 +63,11 @@ Result<FileSelection> selection_to_reread(const Context& context, const Submitte
     }
     FileSelection out = recorded_selection(submitted);
     if (InputSource given = input_source_of_flags(context); !given.flag.empty()) {
-        out.source = std::move(given);
+        out.source.flag = std::move(given.flag);
+        out.source.values = std::move(given.values);
+    }
+    if (context.flags().given("comments")) {
+        out.source.comments = context.text("comments");
     }
     const bool has_rows = !submission.columns.empty();
     if (out.source.flag.empty()) {
@@ -119,10 +125,9 @@ std::string reason_to_run(const model::JobItem& item) {
 
 }  // namespace
 
-Result<RereadInputs> reread_inputs(
-    const Context& context, Api& api, const SubmittedJob& submitted
-) {
+Result<RereadInputs> reread_inputs(Context& context, Api& api, const SubmittedJob& submitted) {
     NL_TRY(const FileSelection selection, selection_to_reread(context, submitted));
+    NL_TRY_VOID(check_inputs_are_complete(context, selection.source, &submitted));
     NL_TRY(SubmittedFiles files, select_submitted_files(context, selection));
     NL_TRY(InputChanges changes, changes_of_files(submitted, files));
     NL_TRY(const model::ItemPlan plan, read_item_plan(api, submitted.spec.id, changes.inputs));
@@ -150,7 +155,11 @@ Result<RereadInputs> reread_inputs(
     if (!changes.is_empty()) {
         NL_TRY_VOID(check_output_files(submission, submitted_command(submitted.job), files));
     }
-    return RereadInputs{std::move(files), std::move(changes)};
+    NL_TRY(EditedInputs edited, find_edited_inputs(api, submitted, files));
+    if (!context.on("dry-run") || context.flags().given("touched")) {
+        NL_TRY_VOID(decide_touched_inputs(context, edited));
+    }
+    return RereadInputs{std::move(files), std::move(changes), std::move(edited)};
 }
 
 void mention_changed_source(const Context& context, const SubmittedJob& submitted) {
@@ -187,16 +196,20 @@ void mention_changed_source(const Context& context, const SubmittedJob& submitte
 }
 
 Result<void> announce_input_changes(
-    const Context& context, Api& api, const SubmittedJob& submitted, const InputChanges& changes
+    const Context& context, Api& api, const SubmittedJob& submitted, const RereadInputs& reread
 ) {
     const std::string& id = submitted.spec.id;
-    if (changes.is_empty()) {
-        print_progress(
-            context, "The inputs have not changed. The contents of files are not compared."
-        );
+    const InputChanges& changes = reread.changes;
+    const bool compares_all = reread.edited.stamps.size() == changes.inputs.size();
+    print_progress(
+        context,
+        (reread.has_changes() ? count_of_changes(changes, reread.edited.changed.size())
+                              : "The inputs have not changed") +
+            (compares_all ? "." : ". Only files that -each matches are compared by their contents.")
+    );
+    if (changes.removed.empty()) {
         return {};
     }
-    print_progress(context, count_of_changes(changes) + ".");
     NL_TRY_OR(
         const model::JobItems items,
         decode_response<model::JobItems>(api.get({"job", id, "items"})),
@@ -218,15 +231,31 @@ Result<void> announce_input_changes(
     return {};
 }
 
+Result<void> discard_edited_results(
+    Api& api, const SubmittedJob& submitted, const RereadInputs& reread
+) {
+    const std::vector<model::JobItem>& edited = reread.edited.changed;
+    if (edited.empty()) {
+        return {};
+    }
+    NL_TRY_VOID(discard_results(api, submitted, edited));
+    const std::vector<std::string> old = own_inputs(submitted);
+    NL_TRY(const model::ItemPlan plan, read_item_plan(api, submitted.spec.id, old));
+    if (std::ranges::contains(plan.reused, edited.front().index)) {
+        return failure("the servers would keep the results of the changed files: upgrade them");
+    }
+    return {};
+}
+
 Result<int> print_resume_plan(
-    const Context& context, Api& api, const SubmittedJob& submitted, const InputChanges* changes
+    const Context& context, Api& api, const SubmittedJob& submitted, const RereadInputs* reread
 ) {
     const std::vector<std::string> old = own_inputs(submitted);
     if (old.empty()) {
         return failure("With -resume, -dry-run lists the inputs of an array, but this job has none"
         );
     }
-    const InputChanges planned = changes != nullptr ? *changes : compare_inputs(old, old);
+    const InputChanges planned = reread != nullptr ? reread->changes : compare_inputs(old, old);
     const std::string& id = submitted.spec.id;
     NL_TRY(const model::ItemPlan plan, read_item_plan(api, id, planned.inputs));
     NL_TRY_OR(
@@ -247,10 +276,21 @@ Result<int> print_resume_plan(
     const auto add = [&](const char* action, const std::string& input, std::string reason) {
         rows.push_back({action, one_line(input, kResumedInputWidth), std::move(reason)});
     };
+    std::map<std::string_view, bool> has_changed;
+    if (reread != nullptr) {
+        for (const auto* list : {&reread->edited.changed, &reread->edited.touched}) {
+            for (const model::JobItem& item : *list) {
+                has_changed[item.input] = list == &reread->edited.changed;
+            }
+        }
+    }
     for (std::size_t index = 0; index < planned.inputs.size(); ++index) {
         const std::string& input = planned.inputs[index];
         const std::size_t origin = planned.origins[index].value_or(SIZE_MAX);
-        if (std::ranges::binary_search(plan.reused, static_cast<std::int64_t>(index))) {
+        if (const auto edited = has_changed.find(input); edited != has_changed.end()) {
+            edited->second ? add("run", input, "its file has changed")
+                           : add("ask", input, "its file has a new time");
+        } else if (std::ranges::binary_search(plan.reused, static_cast<std::int64_t>(index))) {
             add("keep", input, "it has succeeded");
         } else if (origin >= items.items.size()) {
             add("run", input, gone.contains(key(input)) ? "it has changed" : "it is new");

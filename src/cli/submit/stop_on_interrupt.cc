@@ -39,13 +39,18 @@ StopOnInterrupt::StopOnInterrupt(bool needs_terminal) {
     }
 }
 
-void StopOnInterrupt::watch(const Context& context, std::string job) {
-    stopper_ = std::thread([&context, job = std::move(job)] {
+void StopOnInterrupt::on_signal(std::function<void(int)> stop) {
+    stopper_ = std::thread([stop = std::move(stop)] {
         while (::sem_wait(&stopper_wakeup) != 0) {
         }
-        if (deferred_signal == 0) {
-            return;
+        if (deferred_signal != 0) {
+            stop(deferred_signal);
         }
+    });
+}
+
+void StopOnInterrupt::watch(const Context& context, std::string job) {
+    on_signal([&context, job = std::move(job)](int signal) {
         if (const auto stopped = stop_interrupted_job(context, job); !stopped) {
             context.env().err(fmt::format(
                 "\nThe job {0} continues: {1}\nTo cancel it: {2} job stop {0}\n",
@@ -53,7 +58,7 @@ void StopOnInterrupt::watch(const Context& context, std::string job) {
                 stopped.error().message,
                 context.program()
             ));
-            std::raise(deferred_signal);
+            std::raise(signal);
         }
         context.env().err(fmt::format(
             "\nStopped {}. Waiting for its processes to end, or for another Ctrl-C.\n", job

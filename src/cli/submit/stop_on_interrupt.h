@@ -4,6 +4,7 @@
 
 #include "cli/context.h"
 
+#include <functional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -23,6 +24,8 @@ public:
 
     /// Stops the job once a signal has arrived. `context` must outlive this object.
     void watch(const Context& context, std::string job);
+    /// Instead, calls `stop` with the signal, on another thread.
+    void on_signal(std::function<void(int)> stop);
     static bool has_signal();
 
 private:

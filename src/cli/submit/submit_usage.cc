@@ -2,6 +2,7 @@
 
 #include "base/letters.h"
 #include "base/strings.h"
+#include "cli/submit/input_table.h"
 #include "expr/capture_adapter.h"
 
 #include <algorithm>
@@ -85,6 +86,26 @@ std::string here_flags_problem(const Context& context) {
                           );
 }
 
+std::string result_flags_problem(const Context& context, const std::string& mode) {
+    const auto given = [&](const char* flag) { return context.flags().given(flag); };
+    const bool rereads = context.on("reread");
+    if (const std::string value = context.text("comments");
+        given("comments") &&
+        ((value != "skip" && value != "run") || (!given("each-row") && !rereads))) {
+        return "Flag -comments takes skip or run, and requires -each-row";
+    }
+    if (const std::string value = context.text("touched");
+        given("touched") && ((value != "keep" && value != "run") || !rereads)) {
+        return "Flag -touched takes run or keep, and requires -reread";
+    }
+    if (given("inputs-complete") && !rereads && !given("after") && !given("after-any")) {
+        return "Flag -inputs-complete requires -after or -after-any";
+    }
+    return given("allow-background") && !context.on("here") && mode != "resume"
+               ? "Flag -allow-background requires -here"
+               : "";
+}
+
 }  // namespace
 
 std::string first_given_flag(const Context& context, std::initializer_list<const char*> flags) {
@@ -108,6 +129,9 @@ std::string submit_usage_problem(const Context& context) {
     }
     if (context.on("reread") && mode != "resume") {
         return "Flag -reread requires -resume";
+    }
+    if (std::string problem = result_flags_problem(context, mode); !problem.empty()) {
+        return problem;
     }
     if (mode.empty()) {
         if (context.on("print") && context.on("wait")) {
@@ -203,23 +227,10 @@ bool means_late_dry_run(const Context& context) {
     return answer != "n" && answer != "no";
 }
 
-void warn_of_other_placeholders(const Context& context) {
-    const std::string line = join(context.arguments(), " ");
-    for (const char* placeholder : {"{.}", "{/}", "{/.}"}) {
-        if (!first_given_flag(context, {"each", "each-value"}).empty() &&
-            line.contains(placeholder)) {
-            context.ui().warn(fmt::format(
-                "Only {{}} is replaced with the input, so the command gets {} as it is.",
-                placeholder
-            ));
-        }
-    }
-}
-
-void warn_of_parallel_syntax(const Context& context) {
+Result<void> check_other_placeholders(const Context& context) {
     const std::string line = join(context.arguments(), " ");
     if (expr::contains_match(line, R"((^|[\s/;|&("'])(env_parallel|parallel|sem|rush)\s)")) {
-        return;
+        return {};
     }
     if (const std::string mark = expr::first_capture(line, R"((?:^|\s)(::::?\+?)(?:\s|$))");
         !mark.empty()) {
@@ -231,19 +242,42 @@ void warn_of_parallel_syntax(const Context& context) {
             mark
         ));
     }
+    const bool is_array =
+        !first_given_flag(context, {"each", "each-line", "each-row", "each-value"}).empty();
+    const auto report = [&](const std::string& mark, std::string_view advice) -> Result<void> {
+        const auto has_it_in_path = [&](const std::string& word) {
+            const std::size_t at = word.find(mark);
+            return at != std::string::npos && is_name_in_path(word, at, at + mark.size() - 1);
+        };
+        if (is_array && std::ranges::any_of(context.arguments(), has_it_in_path)) {
+            return failure(
+                "The command would get {} as it is, so all items would use the same path. {} If it "
+                "needs these braces, put the command into a script.",
+                mark,
+                advice
+            );
+        }
+        context.ui().warn(fmt::format("The command gets {} as it is. {}", mark, advice));
+        return {};
+    };
+    for (const char* mark : {"{.}", "{/}", "{/.}"}) {
+        if (is_array && !context.on("here") && line.contains(mark)) {
+            NL_TRY_VOID(report(mark, "Without -here, only {} is replaced with the input."));
+        }
+    }
     // ${1} is the shell's, and [0-9]{1} is a part of a regular expression.
     const std::string mark =
         expr::first_capture(line, R"((?:^|[^$\])])(\{(?:1(?:\.|/|//|/\.)?|//|#|%)\}))");
     // With -each-row, the table's own checks cover the columns.
     const bool is_column =
         context.flags().given("each-row") && mark.starts_with("{1") && mark != "{1//}";
-    if (!mark.empty() && !is_column) {
-        context.ui().warn(fmt::format(
-            "The command gets {} as it is. With -each or -each-line, {{}} stands for the whole "
-            "input. For columns, use -here -each-row FILE.",
-            mark
-        ));
-    }
+    return mark.empty() || is_column
+               ? Result<void>()
+               : report(
+                     mark,
+                     "With -each or -each-line, {} stands for the whole input. For columns, use "
+                     "-here -each-row FILE."
+                 );
 }
 
 }  // namespace nl::cli

@@ -18,9 +18,9 @@ std::string submit_usage_problem(const Context& context);
 /// submit`. The program may own that flag, so without a terminal it only warns.
 bool means_late_dry_run(const Context& context);
 
-/// Without -here, only {} is replaced.
-void warn_of_other_placeholders(const Context& context);
-/// GNU parallel's syntax means nothing here, unless the command itself runs that program.
-void warn_of_parallel_syntax(const Context& context);
+/// Examines GNU parallel's syntax, which means nothing here unless the command runs that program,
+/// and the placeholders that need -here. One in a path of an array is an error, because all items
+/// would share that file. Others get a warning.
+Result<void> check_other_placeholders(const Context& context);
 
 }  // namespace nl::cli

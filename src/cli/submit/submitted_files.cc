@@ -172,13 +172,15 @@ Result<std::vector<std::string>> check_input_values(const std::vector<std::strin
 }
 
 Result<void> read_input_rows(
-    const Context& context, const std::vector<std::string>& words, SubmittedFiles& files
+    const Context& context, const FileSelection& selection, SubmittedFiles& files
 ) {
     const std::string file = files.source.file();
     NL_TRY(std::string bytes, context.env().read_file(file));
     NL_TRY(
         const InputTable table,
-        read_input_table(std::move(bytes), file == "-" ? "standard input" : file)
+        read_input_table(
+            std::move(bytes), file == "-" ? "standard input" : file, files.source.comments
+        )
     );
     if (table.rows.size() > kSubmittedInputsMax) {
         return failure(
@@ -189,8 +191,8 @@ Result<void> read_input_rows(
         );
     }
     std::vector<std::string> warnings;
-    if (!words.empty()) {
-        NL_TRY(warnings, check_column_names(table, words));
+    if (!selection.words.empty()) {
+        NL_TRY(warnings, check_column_names(table, selection.words, selection.outputs));
     }
     warnings.insert(warnings.begin(), table.warnings.begin(), table.warnings.end());
     for (const std::string& warning : warnings) {
@@ -355,7 +357,7 @@ Result<std::vector<std::string>> match_inputs(
 InputSource input_source_of_flags(const Context& context) {
     for (const char* flag : {"each-row", "each-line"}) {
         if (context.flags().given(flag)) {
-            return {flag, {context.text(flag)}};
+            return {flag, {context.text(flag)}, context.text("comments")};
         }
     }
     for (const char* flag : {"each-value", "each"}) {
@@ -374,10 +376,9 @@ Result<FileSelection> file_selection_of_flags(const Context& context) {
                 : uploads          ? InputMode::Uploaded
                                    : InputMode::NamesOnly,
         .directory = uploads ? context.text("upload") : ".",
-        .words = context.arguments()
+        .words = context.arguments(),
+        .outputs = {context.text("stdout"), context.text("stderr")}
     };
-    out.words.push_back(context.text("stdout"));
-    out.words.push_back(context.text("stderr"));
     NL_TRY(out.collect, read_collect_patterns(context));
     return out;
 }
@@ -399,7 +400,7 @@ Result<SubmittedFiles> read_inputs(const Context& context, const FileSelection& 
         return failure("-upload takes a directory, but \"{}\" is a file: use -upload .", given);
     }
     if (source.flag == "each-row") {
-        NL_TRY_VOID_OR(read_input_rows(context, selection.words, out), "-each-row");
+        NL_TRY_VOID_OR(read_input_rows(context, selection, out), "-each-row");
     } else if (source.flag == "each-line") {
         NL_TRY(out.inputs, read_input_lines(context, source.file()));
     } else if (source.flag == "each-value") {

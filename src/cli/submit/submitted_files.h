@@ -21,6 +21,8 @@ struct InputSource {
     std::string flag{};
     /// The flag's patterns, its file or its values.
     std::vector<std::string> values{};
+    /// The value of -comments.
+    std::string comments{};
 
     /// Returns the path of the list or table, "-" for standard input, or "".
     std::string file() const {
@@ -37,8 +39,9 @@ struct FileSelection {
     std::string directory{};
     std::vector<std::string> collect{};
     /// The command and the names of the output files, whose placeholders are checked against a
-    /// table. It is empty if they were checked before.
+    /// table. They are empty if they were checked before.
     std::vector<std::string> words{};
+    std::vector<std::string> outputs{};
 };
 
 /// Reads -here, -upload, -collect and the flags of InputSource.

@@ -18,6 +18,7 @@
 #include "model/allocation/alloc_list_stub.h"
 #include "model/answers/run_responses.h"
 #include "model/runs/node_faults.h"
+#include "model/runs/steps.h"
 #include "model/runs/submitter.h"
 
 #include <sys/stat.h>
@@ -313,7 +314,8 @@ private:
         std::vector<Row> rows{{"Input", "Killed"}};
         std::int64_t count = 0;
         for (const model::JobItem& item : items) {
-            if (!item.killed.empty() && ++count <= std::int64_t{kFailuresExplainedMax}) {
+            if (!item.killed.empty() && item.outcome == "succeeded" &&
+                ++count <= std::int64_t{kFailuresExplainedMax}) {
                 rows.push_back({one_line(item.input, kFailureTextWidth), item.killed});
             }
         }
@@ -337,8 +339,9 @@ private:
             }
             const bool is_explained = rows.size() <= kFailuresExplainedMax;
             std::string reason = reason_of(item, is_explained);
-            if (const std::string last =
-                    is_explained && outcome == "failed" ? quoted_error(item) : "";
+            if (const std::string last = is_explained && outcome == "failed" && item.killed.empty()
+                                             ? quoted_error(item)
+                                             : "";
                 !last.empty()) {
                 reason += ": " + last;
             }
@@ -373,7 +376,7 @@ private:
             return has_results && !lacks_output_ ? 0 : 1;
         }
         const std::int64_t code = item.exit_code.value_or(0);
-        if (outcome == "failed" && code > 0) {
+        if (outcome == "failed" && code > 0 && item.killed.empty()) {
             return static_cast<int>(std::min(code, kSubmitExitMax));
         }
         context_.error("{}: {}", id_, reason_of(item, true));
@@ -469,6 +472,13 @@ private:
             return outcome == "lost"        ? "its node was lost"
                    : outcome == "cancelled" ? outcome
                                             : "stopped";
+        }
+        if (!item.killed.empty()) {
+            return fmt::format(
+                "its background work was killed: {}; end the command with `wait`, or pass "
+                "-allow-background",
+                item.killed
+            );
         }
         if (const std::int64_t code = item.exit_code.value_or(0); code > 0) {
             return fmt::format("exit code {}", code);
@@ -602,30 +612,42 @@ Result<void> await_stopped_items(const Context& context, Api& api, const Submitt
     return {};
 }
 
-Result<void> discard_lost_results(const Context& context, Api& api, const SubmittedJob& submitted) {
+Result<void> discard_results(
+    Api& api, const SubmittedJob& submitted, const std::vector<model::JobItem>& items
+) {
+    Value::List allocs;
+    for (const model::JobItem& item : items) {
+        allocs.emplace_back(item.alloc_id.str());
+    }
+    return add_submission_note(api, submitted, model::lost_results_note(std::move(allocs)));
+}
+
+std::string command_to_run_again(const Context& context, const SubmittedJob& submitted) {
+    const NextCommands next(context, submitted);
+    return model::is_workflow(submitted.spec) ? next.on_job("again", " -all")
+                                              : next.on_job("stop") + " && " + next.on_job("start");
+}
+
+Result<bool> discard_lost_results(const Context& context, Api& api, const SubmittedJob& submitted) {
     // Only a command that downloads the results knows where they are, and may read them.
     if (submitted.group().output.empty() || !context.on("wait")) {
-        return {};
+        return false;
     }
     const std::string& id = submitted.spec.id;
     NL_TRY(
         const model::JobItems items, decode_response<model::JobItems>(api.get({"job", id, "items"}))
     );
     if (!items.have_ended()) {
-        return {};
+        return false;
     }
     NL_TRY(
         const auto lost,
         ResultCollector(context, api, submitted.job, submitted.directory).find_lost(items.items)
     );
     if (lost.empty()) {
-        return {};
+        return false;
     }
-    Value::List allocs;
-    for (const model::JobItem& item : lost) {
-        allocs.emplace_back(item.alloc_id.str());
-    }
-    NL_TRY_VOID(add_submission_note(api, submitted, model::lost_results_note(std::move(allocs))));
+    NL_TRY_VOID(discard_results(api, submitted, lost));
     if (items.succeeded == items.total) {
         // Registering a successful job unchanged would start nothing.
         NL_TRY_VOID(api.remove({"job", id}));
@@ -641,7 +663,7 @@ Result<void> discard_lost_results(const Context& context, Api& api, const Submit
             lost.size() > 1 ? fmt::format(" and {} more", lost.size() - 1) : ""
         )
     );
-    return {};
+    return true;
 }
 
 int leave_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted) {

@@ -2,6 +2,7 @@
 // What `job submit` does once its job is registered.
 
 #include "cli/context.h"
+#include "model/answers/item_responses.h"
 #include "model/runs/submission.h"
 
 #include <string>
@@ -39,9 +40,17 @@ Result<void> add_submission_note(
 /// Resumed items would otherwise start before a checkpoint is saved, or overwrite their results.
 Result<void> await_stopped_items(const Context& context, Api& api, const SubmittedJob& submitted);
 
+/// Marks successful items, so that they run again when the job is resumed as a new version.
+Result<void> discard_results(
+    Api& api, const SubmittedJob& submitted, const std::vector<model::JobItem>& items
+);
+
+/// Returns the command line that runs all of an ended job again.
+std::string command_to_run_again(const Context& context, const SubmittedJob& submitted);
+
 /// Prepares to resume an ended job: marks the successful items whose results cannot be read, so
-/// that they run again, and says so.
-Result<void> discard_lost_results(const Context& context, Api& api, const SubmittedJob& submitted);
+/// that they run again, and says so. Returns true if there are any.
+Result<bool> discard_lost_results(const Context& context, Api& api, const SubmittedJob& submitted);
 
 /// Prints the job's ID and how to wait for it. Returns 2 if no node can run it, and otherwise 0.
 int leave_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted);

@@ -6,6 +6,7 @@
 #include "model/runs/submitter_notes.h"
 
 #include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -56,17 +57,30 @@ void warn_of_ignored_environment(const Context& context, const StringMap& passed
             break;
         }
     }
+}
+
+Result<void> check_no_unread_input(const Context& context) {
     // Scripts and services inherit empty pipes, which are no input.
     int unread = 0;
-    if (!context.env().in_is_terminal && ::ioctl(STDIN_FILENO, FIONREAD, &unread) == 0 &&
-        unread > 0) {
-        context.ui().warn(
-            context.on("here") ? "The command does not get this standard input. Save it to a file, "
-                                 "or pass -each-line -."
-                               : "The command does not get this standard input. Save it to a file, "
-                                 "and pass -upload."
-        );
+    if (context.env().in_is_terminal || ::ioctl(STDIN_FILENO, FIONREAD, &unread) != 0 ||
+        unread == 0) {
+        return {};
     }
+    const std::string text = fmt::format(
+        "The command does not get this standard input. Save it to a file, {}. To ignore it, add "
+        "< /dev/null.",
+        context.on("here") ? "or pass -each-line -" : "and pass -upload"
+    );
+    // A loop that reads a list shares its input with the commands in its body.
+    struct stat own{};
+    struct stat parent{};
+    if (::fstat(STDIN_FILENO, &own) == 0 &&
+        ::stat(fmt::format("/proc/{}/fd/0", ::getppid()).c_str(), &parent) == 0 &&
+        (own.st_dev != parent.st_dev || own.st_ino != parent.st_ino)) {
+        return failure("{}", text);
+    }
+    context.ui().warn(text);
+    return {};
 }
 
 void warn_of_slurm_directives(const Context& context) {

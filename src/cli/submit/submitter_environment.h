@@ -9,6 +9,8 @@ namespace nl::cli {
 Result<StringMap> read_env_flags(const Context& context);
 /// Warns of an active Python environment and of piped input. Reads no input, and does not wait.
 void warn_of_ignored_environment(const Context& context, const StringMap& passed);
+/// Fails if this command was given data on standard input, which the job would not get.
+Result<void> check_no_unread_input(const Context& context);
 /// Warns if the command is a script with #SBATCH lines.
 void warn_of_slurm_directives(const Context& context);
 

@@ -262,11 +262,16 @@ Result<std::string> whole_id(
     }
     // A name such as "db" may also be the beginning of another volume's ID.
     if (!named.empty()) {
-        return failure("\"{}\" is a name, but this command requires an ID:\n{}", typed, join(named, "\n"));
+        return failure(
+            "\"{}\" is a name, but this command requires an ID:\n{}", typed, join(named, "\n")
+        );
     }
     if (found.size() == 1 && typed.size() < kPrefixCharsMin) {
         return failure(
-            "Give at least {} characters of the ID; \"{}\" matches {}", kPrefixCharsMin, typed, found.front()
+            "Give at least {} characters of the ID; \"{}\" matches {}",
+            kPrefixCharsMin,
+            typed,
+            found.front()
         );
     }
     if (found.size() == 1) {
@@ -294,12 +299,14 @@ Result<std::string> csi_id(Context& context, Api& api) {
         return failure("no volumes with prefix or ID \"{}\" found", typed);
     }
     return failure(
-        "there is no volume \"{}\". If you mean one of these, give its full ID:\n{}", typed, join(found, "\n")
+        "there is no volume \"{}\". If you mean one of these, give its full ID:\n{}",
+        typed,
+        join(found, "\n")
     );
 }
 
-/// Returns the volumes that have the argument as their name, each with its "Type". There are none if
-/// it is a volume's whole ID.
+/// Returns the volumes that have the argument as their name, each with its "Type". There are none
+/// if it is a volume's whole ID.
 Result<Value::List> volumes_with_name(Context& context, Api& api) {
     const std::string typed = context.argument(0);
     Value::List out;
@@ -328,7 +335,9 @@ Result<int> delete_named_volume(Context& context, Api& api, const Value::List& n
         for (const Doc one : named) {
             ids += fmt::format("\n-type {} {}", one["Type"].text(), one["ID"].text());
         }
-        return failure("Several volumes are named \"{}\", so give one's ID:{}", context.argument(0), ids);
+        return failure(
+            "Several volumes are named \"{}\", so give one's ID:{}", context.argument(0), ids
+        );
     }
     const Doc volume(named.front());
     const std::string id = volume["ID"].text();
@@ -338,8 +347,9 @@ Result<int> delete_named_volume(Context& context, Api& api, const Value::List& n
         return 1;
     }
     api.use_namespace(volume["Namespace"].text());
-    const std::string path = volume["Type"].text() == "host" ? api_path({"volume", "host", id})
-                                                             : api_path({"volume", "csi", id, "delete"});
+    const std::string path = volume["Type"].text() == "host"
+                                 ? api_path({"volume", "host", id})
+                                 : api_path({"volume", "csi", id, "delete"});
     return remove(
         context,
         path,
@@ -410,7 +420,8 @@ Result<int> list_claims(Context& context, Api& api) {
              {"Namespace", "Namespace"},
              {"Job ID", "JobID"},
              {"Volume ID", "VolumeID", context.id_cell()},
-             {"Volume Name", "VolumeName"}},
+             {"Volume Name", "VolumeName"},
+             {"Node", "NodeName"}},
     };
     return list_objects(context, api, listing);
 }
@@ -488,7 +499,8 @@ void add_volume_commands(Registry& registry) {
         .usage("[options] <vol id> <node id>")
         .arguments(2, 2, "two arguments: <vol id> <node id>")
         .help(
-            "Detaches a CSI volume from a node on which its allocations have stopped. It does not wait for a node that is lost or cannot unmount the volume."
+            "Detaches a CSI volume from a node on which its allocations have stopped. It does not "
+            "wait for a node that is lost or cannot unmount the volume."
         )
         .example("volume detach database 46f1")
         .flag(secret_flag());

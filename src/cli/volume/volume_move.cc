@@ -3,7 +3,9 @@
 
 #include "cli/operations/follow_operation.h"
 #include "cli/requests/lookup.h"
+#include "model/allocation/volume_claim.h"
 #include "model/docker_volumes.h"
+#include "wire/json.h"
 
 #include <algorithm>
 #include <set>
@@ -70,6 +72,17 @@ std::string pinning_docker_volume(Doc job, Doc group) {
         }
     }
     return "";
+}
+
+bool waits_for_static_volume(
+    Doc job, const std::string& group, const std::string& label, const std::string& name, Doc node
+) {
+    const auto typed = wire::from_value<model::Job>(job.value());
+    return typed && node["Attributes"][model::portable_volume_attribute(name)].is_null() &&
+           std::ranges::any_of(typed->task_groups, [&](const model::TaskGroup& one) {
+               return one.name == group && one.volumes.contains(label) &&
+                      model::claims_volume(*typed, one, one.volumes.at(label));
+           });
 }
 
 }  // namespace
@@ -162,6 +175,16 @@ void warn_of_pinned_jobs(const Context& context, Api& api, Doc node) {
                     context.program(),
                     ns == "default" ? "" : "-namespace " + ns + " ",
                     name
+                ));
+            } else if (waits_for_static_volume(job, group["Name"].text(), label, name, node)) {
+                warnings.insert(fmt::format(
+                    "Instance \"{}\" has its data in the static volume \"{}\" on this node, so the "
+                    "drain stops it last, and it waits until the node is eligible again. To let "
+                    "it start on another node's volume, find its claim with `{} volume claim "
+                    "list`, and delete it.",
+                    instance,
+                    name,
+                    context.program()
                 ));
             } else if (request["Type"].text() == "host" && !request["ReadOnly"].flag()) {
                 warnings.insert(fmt::format(

@@ -9,6 +9,7 @@
 #include "model/runs/item_template.h"
 #include "model/runs/placeholders.h"
 #include "model/runs/submission_numbers.h"
+#include "model/runs/submit_marks.h"
 
 #include <utility>
 
@@ -125,6 +126,8 @@ public:
         }
         expand_item_templates(facts, c.spec);
         c.spec.config["time_limit_ms"] = c.group.max_run_duration.value_or(Duration{}).ms();
+        c.spec.config["fails_on_background"] =
+            c.alloc.job->meta.contains(model::kBackgroundFailsMeta);
         c.spec.config["is_retry"] = c.tried_before || !c.alloc.previous_allocation.is_nil() ||
                                     c.alloc.item_restarts > 0 || c.alloc.job->version > 0;
         return {};

@@ -1,5 +1,6 @@
 #include "drivers/engine/containers.h"
 
+#include "base/backoff.h"
 #include "base/percent_encoding.h"
 #include "base/value_access.h"
 #include "drivers/engine/advice.h"
@@ -14,8 +15,7 @@
 namespace nl::drivers {
 namespace {
 
-constexpr std::chrono::milliseconds kFirstCreatePause{50};
-constexpr std::chrono::milliseconds kLongestCreatePause{2000};
+constexpr Backoff kCreateBackoff{milliseconds(50), seconds(2)};
 /// How long to wait for a removal that the engine has already started.
 constexpr std::chrono::seconds kContainerRemovalTimeout{30};
 constexpr std::chrono::milliseconds kRemovalPollInterval{100};
@@ -41,7 +41,7 @@ Result<std::string> Containers::create(
     const std::int64_t attempts = plan.config.container_exists_attempts > 0
                                       ? plan.config.container_exists_attempts
                                       : policy_.container_exists_attempts;
-    auto pause = kFirstCreatePause;
+    auto pause = kCreateBackoff.first;
     for (std::int64_t attempt = 0;; ++attempt) {
         auto made = engine_.call(
             "POST",
@@ -60,8 +60,8 @@ Result<std::string> Containers::create(
             if (!same.empty()) {
                 return same;
             }
-            std::this_thread::sleep_for(pause);
-            pause = std::min(pause * 2, kLongestCreatePause);
+            std::this_thread::sleep_for(std::chrono::nanoseconds(pause.ns));
+            pause = kCreateBackoff.after(pause);
             continue;
         }
         // A retry may succeed if the image was just removed or another node still has the volume.

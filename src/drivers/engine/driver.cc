@@ -9,6 +9,7 @@
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
+#include "model/task_input.h"
 
 #include <algorithm>
 #include <csignal>
@@ -321,6 +322,15 @@ Result<model::TaskResourceUsage> EngineDriver::usage(const client::TaskId& id) {
 Result<std::unique_ptr<client::ExecProcess>> EngineDriver::exec(
     const client::TaskId& id, const client::ExecSpec& spec, client::ExecHandlers handlers
 ) {
+    if (const auto task = find(id); task && spec.command == std::vector<std::string>{model::kTaskOutputCommand}) {
+        const std::scoped_lock lock(task->mutex);
+        auto output = std::exchange(task->held_output, std::nullopt);
+        if (!output) {
+            return fail(ErrorCode::Conflict, "the task's output is only in its log");
+        }
+        task->changed.notify_all();
+        return relay_engine_stream(engine_, std::move(*output), std::move(handlers));
+    }
     NL_TRY(const std::string container, container_of(id));
     return start_engine_exec(engine_, container, spec, std::move(handlers));
 }

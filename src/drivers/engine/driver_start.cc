@@ -16,6 +16,7 @@
 #include "io/files.h"
 #include "io/log.h"
 #include "model/allocation/unreleased_image.h"
+#include "model/task_input.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -233,14 +234,28 @@ Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::Tas
     }
     const std::string container = std::move(*created);
     const auto finished = finish_created_volumes(volumes, spec, plan, container);
+    std::optional<EngineStream> output;
+    if (finished && !plan.tty && plan.config.labels.contains(model::kHeldOutputLabel)) {
+        const std::string target =
+            "/containers/" + container + "/attach?stream=1&stdout=1&stderr=1";
+        // Without it, the client reads the log.
+        if (auto attached =
+                engine_.hijack({.method = "POST", .target = target}, policy_.call_timeout)) {
+            output = std::move(*attached);
+        }
+    }
     auto started = finished ? start_container(container) : std::unexpected(finished.error());
     if (!started) {
+        if (output) {
+            ::close(output->fd);
+        }
         if (!stop_.cancelled()) {
             containers_.remove(container);
         }
         return failed(std::move(started.error()));
     }
     auto task = std::make_shared<Task>();
+    task->held_output = std::move(output);
     task->initial_cpuset = policy.shared_cores;
     task->network = network_of(*started, plan.config);
     task->kept = {

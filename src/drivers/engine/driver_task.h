@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <optional>
 
 namespace nl::drivers {
 
@@ -55,6 +56,8 @@ struct EngineDriver::Task {
     std::string initial_cpuset;
     std::mutex mutex;
     std::condition_variable changed;
+    /// The connection that has the container's output until a session takes it.
+    std::optional<EngineStream> held_output;
     bool logs_done{};
     std::chrono::steady_clock::time_point logs_advanced_at;
     bool ended{};

@@ -1,5 +1,6 @@
 // Implements the EngineDriver threads that stream a container's logs and wait for its exit.
 
+#include "base/backoff.h"
 #include "base/value_access.h"
 #include "drivers/engine/driver_task.h"
 #include "drivers/engine/log_audit.h"
@@ -9,6 +10,8 @@
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
+
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -20,6 +23,7 @@ namespace {
 /// How long the final logs may be silent, and how long silent logs may delay the exit report.
 constexpr Duration kFinalLogsTimeout = seconds(30);
 constexpr std::chrono::seconds kEngineDrainTimeout{35};
+constexpr std::chrono::seconds kHeldOutputTimeout{10};
 constexpr std::chrono::milliseconds kOomPollInterval{500};
 constexpr Duration kFirstRetry = milliseconds(100);
 constexpr Duration kLongestRetry = seconds(5);
@@ -111,6 +115,16 @@ void EngineDriver::reap_threads(bool all) {
 }
 
 void EngineDriver::watch(const std::shared_ptr<Task>& task) {
+    {
+        // A short command would otherwise be reported dead before its session could begin.
+        std::unique_lock lock(task->mutex);
+        task->changed.wait_for(lock, kHeldOutputTimeout, [&] {
+            return !task->held_output || task->cancel.cancelled();
+        });
+        if (const auto output = std::exchange(task->held_output, std::nullopt)) {
+            ::close(output->fd);
+        }
+    }
     Duration pause = kFirstRetry;
     const std::string base = "/containers/" + task->kept.container;
     // Podman's Docker-compatible wait call busy-polls, using one core per container. Its native
@@ -142,7 +156,7 @@ void EngineDriver::watch(const std::shared_ptr<Task>& task) {
         task->changed.wait_for(lock, std::chrono::nanoseconds(pause.ns), [&] {
             return task->cancel.cancelled();
         });
-        pause = std::min(pause * 2, kLongestRetry);
+        pause = Backoff{kFirstRetry, kLongestRetry}.after(pause);
     }
 }
 
@@ -242,7 +256,7 @@ void EngineDriver::follow_logs(const std::shared_ptr<Task>& task) {
         task->changed.wait_for(lock, std::chrono::nanoseconds(pause.ns), [&] {
             return task->cancel.cancelled() || task->ended;
         });
-        pause = read && !disk_full ? kFirstRetry : std::min(pause * 2, kLongestRetry);
+        pause = read && !disk_full ? kFirstRetry : Backoff{kFirstRetry, kLongestRetry}.after(pause);
     }
     const std::scoped_lock lock(task->mutex);
     task->logs_done = true;

@@ -191,10 +191,10 @@ private:
     }
 
     EngineClient engine_;
-    /// Empty if the stream is the container's own standard input.
+    /// Empty if the stream is the container's own.
     std::string id_;
     bool tty_;
-    std::shared_ptr<TlsRelay> relay_;
+    std::shared_ptr<void> relay_;
     int fd_;
     std::string buffer_;
     client::ExecHandlers handlers_;
@@ -208,6 +208,12 @@ private:
 };
 
 }  // namespace
+
+std::unique_ptr<client::ExecProcess> relay_engine_stream(
+    const EngineClient& engine, EngineStream stream, client::ExecHandlers handlers
+) {
+    return std::make_unique<EngineExec>(engine, "", false, std::move(stream), std::move(handlers));
+}
 
 Result<std::unique_ptr<client::ExecProcess>> start_engine_exec(
     const EngineClient& engine,
@@ -226,7 +232,7 @@ Result<std::unique_ptr<client::ExecProcess>> start_engine_exec(
                 kExecCallTimeout
             )
         );
-        return std::make_unique<EngineExec>(engine, "", false, std::move(input), std::move(handlers));
+        return relay_engine_stream(engine, std::move(input), std::move(handlers));
     }
     Value::List command;
     for (const std::string& word : spec.command) {

@@ -26,4 +26,9 @@ Result<std::unique_ptr<client::ExecProcess>> start_engine_exec(
     client::ExecHandlers handlers
 );
 
+/// Relays a connection that is attached to a container's own streams, and takes it over.
+std::unique_ptr<client::ExecProcess> relay_engine_stream(
+    const EngineClient& engine, EngineStream stream, client::ExecHandlers handlers
+);
+
 }  // namespace nl::drivers

@@ -406,7 +406,9 @@ int launch(char** command, long (*count_oom_kills)(const char* path)) {
     if (!end.killed.empty()) {
         report_killed(end.killed, end.status == 0);
     }
-    return end.status;
+    const bool is_cut_off = end.status == 0 && end.has_killed_work &&
+                            end.stopped_after.count() == 0 && has_setting(kFailsOnBackground);
+    return is_cut_off ? W_EXITCODE(1, 0) : end.status;
 }
 
 }  // namespace nl::launcher

@@ -41,6 +41,8 @@ inline constexpr const char* kGracePeriod = "NL_GRACE_PERIOD";
 /// The file to create, with their names, if processes that outlived a successful command are
 /// killed.
 inline constexpr const char* kKilledMark = "NL_KILLED_MARK";
+/// Not empty if the command has then failed, unless those processes had detached themselves.
+inline constexpr const char* kFailsOnBackground = "NL_FAILS_ON_BACKGROUND";
 inline constexpr const char* kCores = "NL_CORES";
 /// The time limit in milliseconds, or 0. The agent enforces it, and the launcher only names it.
 inline constexpr const char* kTimeLimit = "NL_TIME_LIMIT";

@@ -54,7 +54,9 @@ public:
         FamilyEnd out;
         for (bool has_children = true; has_children && !out.is_out_of_memory;) {
             if ((status_ || is_abandoned_) && Clock::now() >= deadline_) {
-                out.killed = describe_processes(own_children());
+                const std::vector<pid_t> left = own_children();
+                out.killed = describe_processes(left);
+                out.has_killed_work = std::ranges::contains(left, getsid(0), getsid);
                 break;
             }
             const bool has_orphans = status_ || stop_signal_ != 0;

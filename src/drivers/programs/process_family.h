@@ -28,6 +28,8 @@ struct FamilyEnd {
     bool is_out_of_memory{};
     /// Names the processes that outlived the command and were killed, such as "gzip (PID 12)".
     std::string killed{};
+    /// True if one of those had not detached itself as a daemon does, with a session of its own.
+    bool has_killed_work{};
     /// The time from the start to the last stop signal, or zero.
     std::chrono::milliseconds stopped_after{};
 };

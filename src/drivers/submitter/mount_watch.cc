@@ -7,13 +7,11 @@
 #include "model/node_mounts.h"
 
 #include <fmt/ranges.h>
-#include <mntent.h>
 #include <sys/vfs.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <cstdio>
 #include <thread>
 
 namespace nl::drivers {
@@ -23,22 +21,6 @@ constexpr std::size_t kRememberedMountsMax = 256;
 /// Mounts that are merely present leave the other places to those that /etc/fstab or a job needs.
 constexpr std::size_t kPresentMountsMax = 64;
 constexpr Duration kMountProbeTimeout = seconds(10);
-
-std::set<std::string> configured_mount_points() {
-    std::set<std::string> out;
-    FILE* table = ::setmntent("/etc/fstab", "re");
-    if (table == nullptr) {
-        return out;
-    }
-    std::array<char, BUFSIZ> buffer{};
-    for (mntent mount{}; ::getmntent_r(table, &mount, buffer.data(), BUFSIZ) != nullptr;) {
-        if (::hasmntopt(&mount, "noauto") == nullptr) {
-            out.insert(strings::clean_path(mount.mnt_dir));
-        }
-    }
-    ::endmntent(table);
-    return out;
-}
 
 bool is_below_mount(const std::string& path, const std::string& point) {
     return (path + "/").starts_with(point + "/");
@@ -83,7 +65,7 @@ void MountWatch::start(std::string file, std::string own_directory) {
 
 void MountWatch::read_table() {
     table_ = io::read_mount_table();
-    configured_ = configured_mount_points();
+    configured_ = io::configured_mount_points(false);
     std::erase_if(probes_, [this](const auto& entry) {
         return std::ranges::none_of(table_, [&](const io::MountEntry& mount) {
             return mount.id == entry.first && mount.point == entry.second.point &&

@@ -45,6 +45,7 @@ Result<void> add_item_options(const UserTaskConfig& config, supervisor::SpawnSpe
     const bool continues_errors = config.file_mode.empty() && config.is_retry;
     add_launcher_setting(spec, launcher::kProof, config.proof);
     add_launcher_setting(spec, launcher::kOutlastsSession, config.outlasts_session ? "1" : "");
+    add_launcher_setting(spec, launcher::kFailsOnBackground, config.fails_on_background ? "1" : "");
     add_launcher_setting(spec, launcher::kStdin, config.stdin_file);
     add_launcher_setting(spec, launcher::kStdout, config.stdout_file);
     add_launcher_setting(spec, launcher::kStderr, config.stderr_file);

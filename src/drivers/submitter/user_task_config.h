@@ -44,6 +44,7 @@ struct UserTaskConfig {
     std::string environment;
     std::int64_t time_limit_ms{};
     bool is_retry{};
+    bool fails_on_background{};
     NL_FIELDS(
         UserTaskConfig,
         (1, shell),
@@ -67,7 +68,8 @@ struct UserTaskConfig {
         (19, is_retry),
         (30, proof),
         (31, runs_once),
-        (32, outlasts_session)
+        (32, outlasts_session),
+        (33, fails_on_background)
     )
 };
 

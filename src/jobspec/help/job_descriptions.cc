@@ -228,7 +228,7 @@ source = required: the volume's name or id
 read_only: makes all mounts of the volume read-only
 create: create the dynamic host volume when the job is registered, if there is none of this name; the docker driver fills an empty one from the image
 per_alloc: allocation 0 uses `SOURCE[0]`, allocation 1 uses `SOURCE[1]`, and so on
-sticky: a replacement gets the very same dynamic host volume, not just one of that name; a service that writes it with `count = 1` always does
+sticky: a replacement gets the very same host volume, not just one of that name; a service that writes it with `count = 1` always does
 access_mode: `single-node-writer`, `single-node-reader-only`, `single-node-single-writer`, `single-node-multi-writer`; for CSI, where it is required, also `multi-node-reader-only`, `multi-node-single-writer`, `multi-node-multi-writer`
 attachment_mode: `file-system` or `block-device`; required for CSI
 ! The group runs only where the volume is. If no node has it, the job waits with `missing compatible host volumes`.

@@ -41,9 +41,6 @@ void find_volume_conflicts(const model::TaskGroup& group, Mistakes& out) {
         const bool single_writer = volume.access_mode == "single-node-single-writer";
         if (has_canaries && admits_one_writer(volume)) {
             warn("a canary cannot start while the old allocation runs; remove canary");
-        } else if (has_canaries && single_writer && !volume.read_only) {
-            warn("a canary can start only on another node's volume, with other data; remove canary"
-            );
         }
         // With the other access modes, a count above 1 is an error.
         const bool has_copies =

@@ -7,6 +7,29 @@
 #include <algorithm>
 
 namespace nl::model {
+namespace {
+
+bool is_only_mounted_read_only(const TaskGroup& group, const VolumeRequest& request) {
+    bool is_mounted = false;
+    for (const Task& task : group.tasks) {
+        // Such a task needs no mount to write the directory.
+        if (task.driver == "raw_exec") {
+            return false;
+        }
+        for (const VolumeMount& mount : task.volume_mounts) {
+            const auto mounted = group.volumes.find(mount.volume);
+            if (mounted != group.volumes.end() && mounted->second.source == request.source) {
+                if (!mount.read_only) {
+                    return false;
+                }
+                is_mounted = true;
+            }
+        }
+    }
+    return is_mounted;
+}
+
+}  // namespace
 
 bool has_sticky_disk(const TaskGroup& group) {
     return group.ephemeral_disk && (group.ephemeral_disk->sticky || group.ephemeral_disk->migrate);
@@ -29,8 +52,10 @@ bool is_only_writer(const VolumeRequest& request) {
 }
 
 bool stores_service_data(const Job& job, const TaskGroup& group, const VolumeRequest& request) {
-    return writes_host_volume(request) && request.access_mode != "single-node-multi-writer" &&
-           job.type != "system" && type_of(job, group) == "service";
+    return writes_host_volume(request) &&
+           (request.access_mode != "single-node-multi-writer" || request.create) &&
+           job.type != "system" && type_of(job, group) == "service" &&
+           !is_only_mounted_read_only(group, request);
 }
 
 bool stores_instance_data(const Job& job, const TaskGroup& group, const VolumeRequest& request) {

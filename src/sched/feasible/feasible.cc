@@ -2,7 +2,6 @@
 
 #include "model/allocation/event_cause.h"
 #include "model/allocation/instance_data.h"
-#include "model/allocation/volume_claim.h"
 #include "model/csi_use.h"
 #include "model/host_volume.h"
 #include "model/runs/submitter.h"
@@ -13,6 +12,7 @@
 #include "sched/feasible/candidates.h"
 #include "sched/feasible/docker_volume_nodes.h"
 #include "sched/feasible/operators.h"
+#include "state/apply/applied_level.h"
 #include "state/queries/csi.h"
 #include "state/queries/instances.h"
 #include "state/queries/network_callers.h"
@@ -95,6 +95,15 @@ bool is_usable(
             std::ranges::any_of(volume->requested_capabilities, offers));
 }
 
+std::string claim_reason(const state::ClaimedVolume& volume) {
+    return fmt::format(
+        "volume \"{}\" {} \"{}\"",
+        volume.claim->volume_name,
+        model::kVolumeClaimedPhrase,
+        volume.node_name
+    );
+}
+
 void add_csi_volumes(
     const state::Snapshot& snapshot,
     std::string_view ns,
@@ -138,7 +147,8 @@ Feasibility::Feasibility(
         rule.constraint.l_target = "${node.unique.id}";
         rule.constraint.operand = "set_contains_any";
         for (const model::Node& node : snapshot.nodes()) {
-            rule.constraint.r_target += state::is_trusted_node(snapshot, node.id) ? node.id.str() + "," : "";
+            rule.constraint.r_target +=
+                state::is_trusted_node(snapshot, node.id) ? node.id.str() + "," : "";
         }
         rule.text = "the node is not trusted with members' jobs";
     }
@@ -165,26 +175,14 @@ Feasibility::Feasibility(
     if (group.volumes.empty()) {
         return;
     }
-    for (const model::TaskGroupHostVolumeClaim& claim : snapshot.host_volume_claims()) {
-        const model::HostVolume* volume = model::is_claim_of(claim, job, group.name)
-                                              ? snapshot.host_volume(job.namespace_, claim.volume_id)
-                                              : nullptr;
-        const auto is_own_claim = [&](const model::TaskGroupHostVolumeClaim& other) {
-            return other.task_group_name == group.name && other.volume_name == claim.volume_name &&
-                   model::is_claim_of(other, job, group.name);
-        };
-        // The claim of a former group counts only until this group has one.
-        if (volume == nullptr ||
-            (!is_own_claim(claim) && std::ranges::any_of(snapshot.host_volume_claims(), is_own_claim))) {
-            continue;
-        }
-        claimed_.push_back(volume);
-        const auto node = Uuid::parse(volume->node_id);
-        const auto alloc = Uuid::parse(claim.alloc_id);
-        if (node && alloc && std::ranges::any_of(group.volumes, [&](const auto& entry) {
-                return entry.second.sticky && entry.second.source == claim.volume_name;
+    claimed_ = state::claimed_volumes(snapshot, job, group);
+    has_claims_ |= !claimed_.empty();
+    for (const state::ClaimedVolume& volume : claimed_) {
+        const auto alloc = Uuid::parse(volume.claim->alloc_id);
+        if (alloc && std::ranges::any_of(group.volumes, [&](const auto& entry) {
+                return entry.second.sticky && entry.second.source == volume.claim->volume_name;
             })) {
-            sticky_volumes_.push_back({*node, *alloc});
+            sticky_volumes_.push_back({volume.node_id, *alloc, claim_reason(volume)});
         }
     }
 }
@@ -351,14 +349,16 @@ const std::string* Feasibility::check_host_volume(
         return reason("missing compatible host volumes");
     }
     if (model::stores_instance_data(job_, group_, request)) {
-        if (const std::string* why = check_claim(source, at->second.id)) {
+        if (const std::string* why = check_claim(node, source)) {
             return why;
         }
     }
     const bool is_dynamic = !at->second.id.empty();
-    // Of one from the configuration nobody keeps who had it.
-    if (is_dynamic ? !is_usable(snapshot_.host_volume(job_.namespace_, at->second.id), node, request)
-                   : request.sticky) {
+    // Until an upgrade is final, a static volume has no claim to make it sticky.
+    if (is_dynamic
+            ? !is_usable(snapshot_.host_volume(job_.namespace_, at->second.id), node, request)
+            : request.sticky &&
+                  state::feature_level(snapshot_.tables()) < state::kStaticClaimsLevel) {
         return reason("missing compatible host volumes");
     }
     if (request.read_only) {
@@ -383,27 +383,21 @@ const std::string* Feasibility::check_host_volume(
     return nullptr;
 }
 
-const std::string* Feasibility::check_claim(
-    const std::string& source, const std::string& volume_id
-) {
-    const model::HostVolume* elsewhere = nullptr;
-    for (const model::HostVolume* volume : claimed_) {
-        if (volume->id == volume_id) {
+const std::string* Feasibility::check_claim(const model::Node& node, const std::string& source) {
+    const auto here = node.host_volumes.find(source);
+    const state::ClaimedVolume* elsewhere = nullptr;
+    for (const state::ClaimedVolume& volume : claimed_) {
+        const model::TaskGroupHostVolumeClaim& claim = *volume.claim;
+        if (here == node.host_volumes.end() || claim.volume_name != source) {
+            continue;
+        }
+        if (claim.node_id.empty() ? claim.volume_id == here->second.id
+                                  : volume.node_id == node.id) {
             return nullptr;
         }
-        elsewhere = volume->name == source ? volume : elsewhere;
+        elsewhere = &volume;
     }
-    if (elsewhere == nullptr) {
-        return nullptr;
-    }
-    const auto id = Uuid::parse(elsewhere->node_id);
-    const model::Node* node = id ? snapshot_.node(*id) : nullptr;
-    return reason(fmt::format(
-        "volume \"{}\" {} \"{}\"",
-        source,
-        model::kVolumeClaimedPhrase,
-        node != nullptr ? node->name : elsewhere->node_id
-    ));
+    return elsewhere == nullptr ? nullptr : reason(claim_reason(*elsewhere));
 }
 
 bool Feasibility::is_pinned_by_disk(const state::StickyDisk& disk, std::uint32_t name_index) {
@@ -418,14 +412,14 @@ bool Feasibility::is_pinned_by_disk(const state::StickyDisk& disk, std::uint32_t
     const bool was_drained = node->scheduling_eligibility == model::NodeEligibility::Ineligible &&
                              node->last_drain && node->last_drain->status == "complete" && owner &&
                              owner->details().desired_transition.migrate.value_or(false);
-    if (was_drained || (owner && owner->details().desired_transition.abandon_disk.value_or(false))) {
+    if (was_drained ||
+        (owner && owner->details().desired_transition.abandon_disk.value_or(false))) {
         return false;
     }
     // If the successor has to wait for the node's return anyway, it may as well keep its data.
-    const bool is_awaited =
-        node->status == model::NodeStatus::Ready ||
-        (node->status == model::NodeStatus::Disconnected && owner &&
-         state::needs_confirmed_stop(*owner));
+    const bool is_awaited = node->status == model::NodeStatus::Ready ||
+                            (node->status == model::NodeStatus::Disconnected && owner &&
+                             state::needs_confirmed_stop(*owner));
     return is_awaited && check(*node) == nullptr && check_index(*node, name_index) == nullptr;
 }
 

@@ -8,6 +8,7 @@
 #include "model/job/job.h"
 #include "model/node.h"
 #include "sched/feasible/regex_adapter.h"
+#include "state/queries/volume_claims.h"
 #include "state/snapshot.h"
 #include "state/sticky_disk.h"
 
@@ -59,8 +60,9 @@ public:
     );
     /// Returns the CSI volumes that the allocation with this name index mounts.
     CsiVolumes csi_volumes(std::uint32_t name_index) const;
-    /// Returns why the group may not use this volume in place of the one it has claimed, or null.
-    const std::string* check_claim(const std::string& source, const std::string& volume_id);
+    /// Returns why the group may not use the node's volume in place of the one it has claimed, or
+    /// null.
+    const std::string* check_claim(const model::Node& node, const std::string& source);
     /// Returns true if the successor of `last` has to wait for that allocation's node, because the
     /// sticky disk there cannot follow it. A node that is down, draining or ruled out by the job is
     /// not waited for.
@@ -81,6 +83,8 @@ public:
     struct StickyVolume {
         Uuid node_id;
         Uuid alloc_id;
+        /// Why the allocation cannot go elsewhere.
+        std::string reason;
     };
     const std::vector<StickyVolume>& sticky_volumes() const { return sticky_volumes_; }
 
@@ -117,8 +121,7 @@ private:
     std::vector<DistinctProperty> distinct_properties_;
     bool has_claims_{false};
     std::vector<StickyVolume> sticky_volumes_;
-    /// The host volumes that the group has claimed and that still exist.
-    std::vector<const model::HostVolume*> claimed_;
+    std::vector<state::ClaimedVolume> claimed_;
     /// By volume, once it was asked.
     Map<bool> controllers_;
     /// Texts that are made on the way; a deque keeps their addresses.

@@ -337,17 +337,17 @@ bool Placer::breaks_distinct(const Pass& pass, std::uint32_t position, std::stri
     return false;
 }
 
-bool Placer::volume_waits_elsewhere(const Pass& pass, std::uint32_t position) const {
-    bool waits = false;
+std::string Placer::volume_waits_elsewhere(const Pass& pass, std::uint32_t position) const {
+    std::string waits;
     for (const Feasibility::StickyVolume& volume : pass.feasibility.sticky_volumes()) {
         const auto there = position_of(volume.node_id);
         const auto last = snapshot_.alloc(volume.alloc_id);
         const bool in_use = (last && !last->terminal() && !released_.contains(last->id())) ||
                             (there && pass.counts.collisions[*there] > 0);
         if (!in_use && there == position) {
-            return false;
+            return "";
         }
-        waits |= !in_use;
+        waits = in_use ? waits : volume.reason;
     }
     return waits;
 }
@@ -388,7 +388,7 @@ std::string Placer::volume_problem(Pass& pass, std::uint32_t position, std::uint
     if (const std::string source = volume_being_written(pass, position); !source.empty()) {
         return fmt::format("volume \"{}\" {}", source, model::kOneWriterPhrase);
     }
-    return volume_waits_elsewhere(pass, position) ? "missing compatible host volumes" : "";
+    return volume_waits_elsewhere(pass, position);
 }
 
 std::optional<Placed> Placer::note_volumes(

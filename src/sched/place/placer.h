@@ -124,6 +124,8 @@ public:
     bool escaped() const;
     /// The quota that held a placement back; "" for none.
     const std::string& quota_reached() const { return quota_reached_; }
+    /// When an instance stops waiting for the node that has its disk; zero if none does.
+    WallTime disk_wait_end() const { return disk_wait_end_; }
 
 private:
     struct Pass;
@@ -164,8 +166,8 @@ private:
     /// Applies the changes that the pass has missed, and keeps it current for a while.
     void activate(Pass& pass);
     void move(const ExistingAlloc& alloc, std::int64_t sign);
-    /// Whether a sticky volume waits for an allocation of the group, and not on this node.
-    bool volume_waits_elsewhere(const Pass& pass, std::uint32_t position) const;
+    /// Names a sticky volume that waits for an allocation of the group on another node, or "".
+    std::string volume_waits_elsewhere(const Pass& pass, std::uint32_t position) const;
     /// Returns why the candidate cannot give the request its volumes, given the plan so far, or "".
     std::string volume_problem(Pass& pass, std::uint32_t position, std::uint32_t name_index);
     /// Returns the host volume that allows one writer and has one of this job there, or "".
@@ -197,6 +199,9 @@ private:
         bool is_required{false};
     };
     std::optional<Home> home_of(Pass& pass, const PlaceRequest& request);
+    /// Returns true if the disk's node is down, but was down together with another node that has
+    /// just returned. It is then likely to return too.
+    bool may_return_soon(const state::StickyDisk& disk);
     /// Called when the home cannot take the placement now. If it has to wait, notes that as the
     /// reason against all other nodes.
     bool must_wait_for(Pass& pass, const Home& home);
@@ -275,6 +280,7 @@ private:
     QuotaUse quota_;
     std::string quota_reached_;
     std::string quota_why_;
+    WallTime disk_wait_end_{};
     /// In-place checks, by group; they outlive no pass.
     std::map<std::string, std::unique_ptr<Feasibility>, std::less<>> in_place_;
     std::map<std::pair<std::string, std::uint32_t>, bool> in_place_class_;

@@ -1,16 +1,58 @@
-// Keeps an instance on the node that has its sticky disk or host volume. Claims of dynamic host
+// Keeps an instance on the node that has its sticky disk or host volume. Claims of host
 // volumes are stricter, and are checked with the constraints (sched/feasible).
 
 #include "model/allocation/event_cause.h"
 #include "model/allocation/instance_data.h"
+#include "model/allocation/volume_claim.h"
 #include "sched/place/placer_pass.h"
 #include "state/queries/sticky_disks.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 
 namespace nl::sched {
+namespace {
+
+/// Machines that lost power together boot within this time of each other.
+constexpr Duration kReturnWait = minutes(5);
+
+/// Returns when the node came back from an outage that it may have shared with `lost`, or zero.
+WallTime return_time(const model::Node& node, const model::Node& lost) {
+    // If the servers were down too, they never saw the node missing.
+    std::int64_t time = 0;
+    if (const auto at = node.attributes.find(model::kRebootedAtAttribute);
+        at != node.attributes.end()) {
+        std::from_chars(at->second.data(), at->second.data() + at->second.size(), time);
+    }
+    if (node.last_missed_heartbeat_index != Index{} &&
+        node.status_updated_at >= lost.status_updated_at) {
+        time = std::max(time, node.status_updated_at);
+    }
+    return WallTime{} + seconds(time);
+}
+
+}  // namespace
+
+bool Placer::may_return_soon(const state::StickyDisk& disk) {
+    const model::Node* lost = snapshot_.node(disk.node_id);
+    const auto owner = snapshot_.alloc(disk.owner);
+    if (lost == nullptr || lost->status == model::NodeStatus::Ready ||
+        (owner && owner->details().desired_transition.abandon_disk.value_or(false))) {
+        return false;
+    }
+    WallTime end{};
+    for (std::uint32_t position = 0; position < candidates_.size(); ++position) {
+        const WallTime returned = return_time(candidate(position), *lost);
+        // A node's clock may be wrong, and must not prolong the wait.
+        if (returned <= in_.now + seconds(1) && returned + kReturnWait > in_.now) {
+            end = std::min(end.is_zero() ? returned + kReturnWait : end, returned + kReturnWait);
+        }
+    }
+    disk_wait_end_ = std::max(disk_wait_end_, end);
+    return !end.is_zero();
+}
 
 std::optional<Placer::Home> Placer::home_of(Pass& pass, const PlaceRequest& request) {
     const auto any_volume = [&](const auto& predicate) {
@@ -49,7 +91,8 @@ std::optional<Placer::Home> Placer::home_of(Pass& pass, const PlaceRequest& requ
                             last && last->server_terminal() && last->holds_resources();
     home.is_required =
         frees_room ||
-        (disk != nullptr && pass.feasibility.is_pinned_by_disk(*disk, request.name_index));
+        (disk != nullptr && (pass.feasibility.is_pinned_by_disk(*disk, request.name_index) ||
+                             (model::migrates_disk(pass.group) && may_return_soon(*disk))));
     return home;
 }
 

@@ -4,6 +4,7 @@
 #include "model/job/change_modes.h"
 #include "model/runs/steps.h"
 #include "model/runs/submitted.h"
+#include "model/stored_phrases.h"
 #include "sched/place/placer.h"
 #include "sched/reconcile/availability.h"
 #include "sched/reconcile/group_capacity.h"
@@ -137,6 +138,9 @@ void fill(
         WallTime last;
         for (const auto& [name, task] : view.task_states()) {
             last = std::max(last, task.finished_at);
+            a.is_cut_off |= std::ranges::any_of(task.events, [](const model::TaskEvent& event) {
+                return !model::killed_leftovers(event).empty();
+            });
         }
         a.ended_at = last.is_zero() ? a.ended_at : last;
     }

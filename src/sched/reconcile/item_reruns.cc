@@ -17,7 +17,7 @@ bool item_runs_again(const ExistingAlloc& attempt, const model::TaskGroup& group
     const bool uses_an_attempt = is_wanted && attempt.client == model::AllocClientStatus::Failed &&
                                  !attempt.reschedule && attempt.next_allocation.is_nil();
     return !uses_an_attempt ||
-           (group.reschedule_policy &&
+           (group.reschedule_policy && !attempt.is_cut_off &&
             next_reschedule_time(*group.reschedule_policy, attempt.tracker, attempt.ended_at));
 }
 

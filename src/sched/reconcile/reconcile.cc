@@ -102,7 +102,8 @@ Reconciler::GroupPass Reconciler::begin_group(
              .waits = waits,
              .has_outdated = has_outdated,
              .has_serving_outdated = has_serving_outdated,
-             .skips_canaries = std::ranges::count(in_.without_canaries, group.name) > 0}
+             .skips_canaries = std::ranges::count(in_.without_canaries, group.name) > 0 ||
+                               (in_.has_one_writer && in_.has_one_writer(group))}
         )
     };
 }

@@ -65,6 +65,8 @@ struct ExistingAlloc {
     bool canary{false};
     /// See state::has_done_its_work.
     bool has_done_its_work{false};
+    /// It has failed only because its background work was killed, as it would be again.
+    bool is_cut_off{false};
     Uuid next_allocation;
     Uuid followup_eval_id;
     /// The follow-up evaluation has had its turn, or is gone.
@@ -189,6 +191,8 @@ struct ReconcileInput {
     const model::Deployment* deployment{nullptr};
     /// The groups whose optional canaries have no room.
     std::span<const std::string> without_canaries{};
+    /// Returns true if a canary of the group would be a second writer of its volume.
+    std::function<bool(const model::TaskGroup&)> has_one_writer{};
     Uuid eval_id;
     std::int64_t eval_priority{0};
     WallTime now;

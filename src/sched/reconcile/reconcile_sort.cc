@@ -44,7 +44,7 @@ std::optional<WallTime> Reconciler::replaceable_at(
     if (!rules.reschedule) {
         return since;
     }
-    return group.reschedule_policy
+    return group.reschedule_policy && !alloc.is_cut_off
                ? next_reschedule_time(*group.reschedule_policy, attempts_for(alloc), since)
                : std::nullopt;
 }

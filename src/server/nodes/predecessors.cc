@@ -234,16 +234,17 @@ bool has_changed_volume(
         });
     const bool has_moved = last_used_it && last->node_id() != own.node_id();
     const model::TaskGroupHostVolumeClaim* claim = nullptr;
-    std::set<std::string_view> claimed_volumes;
+    std::set<std::string> claimed_volumes;
     for (const model::TaskGroupHostVolumeClaim& one : snapshot.host_volume_claims()) {
         if (one.volume_name == source && model::is_claim_of(one, own.job(), own.task_group())) {
             claim = one.alloc_id == own.id().str() ? &one : claim;
-            claimed_volumes.insert(one.volume_id);
+            claimed_volumes.insert(one.volume_id + one.node_id);
         }
     }
     if (claim == nullptr) {
-        // Volumes in a node's configuration have no claims.
-        return has_moved;
+        // Static volumes have no claims until an upgrade is final.
+        const model::Node* node = snapshot.node(own.node_id());
+        return has_moved && (node == nullptr || !model::is_portable_volume(*node, source));
     }
     // An older claim proves that it is the same volume, even if that has moved to another node.
     const bool is_new_claim =

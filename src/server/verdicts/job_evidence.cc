@@ -228,6 +228,9 @@ private:
         if (problem.cause == FailureCause::VolumeMissing) {
             return advice_for_unusable_volume(state_, job_);
         }
+        if (problem.cause == FailureCause::VolumeClaimed) {
+            return advice_for_claim(state_, job_, problem.group);
+        }
         const bool is_node_full = problem.cause == FailureCause::NoMemory ||
                                   problem.cause == FailureCause::NoCpu ||
                                   problem.cause == FailureCause::NoDisk;

@@ -1,5 +1,6 @@
 #include "server/volumes/volume_claims.h"
 
+#include "base/backoff.h"
 #include "model/csi_use.h"
 #include "state/queries/csi.h"
 
@@ -165,8 +166,7 @@ void VolumeClaims::call_output(const CallOutput& output) {
 
 void VolumeClaims::failed(Progress& progress, const Error& error, Instant now) {
     progress.problem = error.message;
-    progress.not_before =
-        now + std::min(kClaimRetryMax, kClaimRetryFirst * (1 << std::min(progress.failures, 8)));
+    progress.not_before = now + Backoff{kClaimRetryFirst, kClaimRetryMax}.at(progress.failures);
     progress.failures = std::min(progress.failures + 1, kAttachTriesMax);
 }
 

@@ -2,6 +2,7 @@
 
 #include "server/verdicts/evidence.h"
 #include "server/volumes/volume_users.h"
+#include "state/queries/volume_claims.h"
 
 #include <fmt/format.h>
 
@@ -15,13 +16,13 @@ constexpr std::string_view kVolumeUnavailable = "unavailable";
 /// The oldest entries are dropped. Those nodes have long been removed.
 constexpr std::size_t kSupersededNodesMax = 32;
 
+std::string namespace_argument(const std::string& ns) {
+    return ns == "default" ? "" : fmt::format("-namespace={} ", verdicts::quote_hint_argument(ns));
+}
+
 /// Returns the arguments that name the volume in a command.
 std::string volume_arguments(const model::HostVolume& volume) {
-    using verdicts::quote_hint_argument;
-    return (volume.namespace_ == "default"
-                ? ""
-                : fmt::format("-namespace={} ", quote_hint_argument(volume.namespace_))) +
-           quote_hint_argument(volume.name);
+    return namespace_argument(volume.namespace_) + verdicts::quote_hint_argument(volume.name);
 }
 
 std::string advice_for_absent_node(const model::Node* node, const model::HostVolume& volume) {
@@ -285,6 +286,32 @@ std::string advice_for_unusable_volume(const state::Snapshot& snapshot, const mo
                ? "Its volumes exist. Check that they are on one node that the job may use, that "
                  "they offer the requested access mode, and that no other job writes to them."
                : "";
+}
+
+std::string advice_for_claim(
+    const state::Snapshot& snapshot, const model::Job& job, std::string_view group
+) {
+    const auto found = std::ranges::find(job.task_groups, group, &model::TaskGroup::name);
+    if (found == job.task_groups.end()) {
+        return "";
+    }
+    for (const state::ClaimedVolume& volume : state::claimed_volumes(snapshot, job, *found)) {
+        const auto user = snapshot.alloc(Uuid::parse(volume.claim->alloc_id).value_or(Uuid()));
+        const model::Node* node = snapshot.node(volume.node_id);
+        if (!user || user->terminal() || node == nullptr || node->drain_strategy ||
+            found->count <= 1) {
+            return fmt::format(
+                "Its data is in the volume \"{}\" on node \"{}\". Make that node available. To "
+                "start on another node's volume of that name, whose data may differ: nomad-lite "
+                "volume claim delete {}{}",
+                volume.claim->volume_name,
+                volume.node_name,
+                namespace_argument(job.namespace_),
+                volume.claim->id
+            );
+        }
+    }
+    return "";
 }
 
 std::string advice_for_full_volume_node(

@@ -48,6 +48,11 @@ std::string restore_command(const model::HostVolume& volume, const std::string& 
 /// requests none, or one that an operator must create. The text contains names that users chose.
 std::string advice_for_unusable_volume(const state::Snapshot& snapshot, const model::Job& job);
 
+/// Returns the ways out for a group that waits for the node of a claimed volume, or "".
+std::string advice_for_claim(
+    const state::Snapshot& snapshot, const model::Job& job, std::string_view group
+);
+
 /// Returns what to do about a group that lacks room on the only node that has its volume, where
 /// adding a node is not enough. Returns "" if no volume ties it to a node.
 std::string advice_for_full_volume_node(

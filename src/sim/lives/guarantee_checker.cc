@@ -59,7 +59,8 @@ void GuaranteeChecker::record_deployment(
     Job& job = jobs_[d.job_id];
     Release& release = job.releases[release_of(*version)];
     const model::DeploymentState& group = d.task_groups.begin()->second;
-    release.is_approved |= group.promoted || version->task_groups[0].update->canary == 0;
+    const model::TaskGroup& spec = version->task_groups[0];
+    release.is_approved |= group.promoted || spec.update->canary == 0 || !spec.volumes.empty();
     const auto [seen, is_new] = deployments_.try_emplace(d.id, d.status);
     if (!is_new && std::exchange(seen->second, d.status) == d.status) {
         return;
@@ -205,13 +206,13 @@ void GuaranteeChecker::check_data(const Uuid& id, const Alloc& alloc) {
     std::uint64_t& newest = jobs_[alloc.job].last_write[alloc.index];
     if (newest != 0 && found == newest) {
         ++handovers;
-    } else if (newest != 0 && !nodes_fail && (alloc.has_volume || alloc.migrates)) {
+    } else if (newest != 0 && alloc.has_volume) {
+        report_(alloc.job, fmt::format("data lost: {} has another node's volume", short_id(id)));
+    } else if (newest != 0 && !nodes_fail && alloc.migrates) {
         report_(alloc.job, fmt::format("data lost: {} lacks it, yet no node failed", short_id(id)));
     } else if (newest != 0) {
         owe_event_.insert(id);
-        if (alloc.has_sticky_disk) {
-            jobs_[alloc.job].left_behind.insert(newest);
-        }
+        jobs_[alloc.job].left_behind.insert(newest);
     }
     found = newest = ++writes_;
 }

@@ -18,7 +18,7 @@
 namespace nl::sim {
 namespace {
 
-/// "db" has a single-writer host volume, "cache" sticky disks, and "web" and the system job "proxy"
+/// "db" has a host volume, "cache" sticky disks, and "web" and the system job "proxy"
 /// have canaries and static ports.
 constexpr std::array kGuaranteeJobs{"db", "cache", "web", "proxy"};
 constexpr int kGuaranteeSteps = 80;
@@ -63,6 +63,9 @@ public:
 private:
     server::testing::Cluster& cluster() { return life_.cluster; }
     bool chance(std::uint64_t one_in) { return life_.rng.below(one_in) == 0; }
+    bool has_static_volumes() const { return seed_ % 2 == 1; }
+    /// The API refuses a job file that gives "db" a canary, but not a stored version.
+    bool has_stored_canary() const { return seed_ % 4 >= 2; }
     Machine& any_machine() {
         return machines_.all().at(node_id(1 + life_.rng.below(machines_.all().size())));
     }
@@ -130,7 +133,9 @@ private:
             sched::testing::make_node(node_id(n), fmt::format("n{}", n), kNodeCpu, 80'000);
         node.drivers["exec"] = node.drivers.at("raw_exec");
         state::commands::HostVolumeUpsert volumes;
-        if (n <= 2) {
+        if (n <= 2 && has_static_volumes()) {
+            node.host_volumes["data"] = {.name = "data", .path = "/data"};
+        } else if (n <= 2) {
             model::HostVolume& volume = volumes.rows.emplace_back();
             volume.namespace_ = "default";
             volume.id = Uuid::derived(node.id, 1).str();
@@ -170,8 +175,9 @@ private:
                 .name = "data",
                 .type = "host",
                 .source = "data",
-                .access_mode = std::string(kSingleWriter)
+                .access_mode = has_stored_canary() ? "" : std::string(kSingleWriter)
             };
+            group.update->canary = has_stored_canary() ? 1 : 0;
             task.volume_mounts.push_back({.volume = "data", .destination = "/data"});
         } else if (id == "cache") {
             group.ephemeral_disk->sticky = true;

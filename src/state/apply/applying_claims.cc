@@ -1,7 +1,8 @@
-// Claims of dynamic host volumes. A claim binds a group to the volume that it has used, so that it
+// Claims of host volumes. A claim binds a group to the volume that it has used, so that it
 // is not placed on another volume of the same name.
 #include "model/allocation/instance_data.h"
 #include "model/allocation/volume_claim.h"
+#include "model/runs/steps.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
@@ -13,8 +14,17 @@ namespace nl::state {
 namespace {
 
 /// The claim follows the first instance at any count, so that it is right after scaling down to 1.
-bool claims_by_default(const AllocView& alloc, const model::VolumeRequest& request) {
-    return !request.sticky && model::stores_service_data(alloc.job(), alloc.group(), request) &&
+bool claims_by_default(
+    const AllocView& alloc, const model::VolumeRequest& request, std::uint64_t level
+) {
+    const model::Job& job = alloc.job();
+    const bool has_data =
+        level >= kStaticClaimsLevel
+            ? model::stores_service_data(job, alloc.group(), request)
+            : level >= kLevelOfDefaultClaims && model::writes_host_volume(request) &&
+                  request.access_mode != "single-node-multi-writer" && job.type != "system" &&
+                  model::type_of(job, alloc.group()) == "service";
+    return !request.sticky && has_data &&
            (request.per_alloc ||
             (alloc.name_index() == 0 && (!alloc.canary() || alloc.group().count <= 1)));
 }
@@ -26,6 +36,7 @@ void remove_superseded_claims(
     Applying& a,
     const model::Job& job,
     const model::TaskGroupHostVolumeClaim& claim,
+    const std::string& node_id,
     bool is_only_one,
     bool is_new
 ) {
@@ -43,13 +54,16 @@ void remove_superseded_claims(
             if (!takes_over || !model::is_claim_of(other, job, claim.task_group_name)) {
                 continue;
             }
-            if (other.volume_id == claim.volume_id) {
+            if (other.volume_id == claim.volume_id && other.node_id == claim.node_id) {
                 superseded.push_back(it.slot());
                 continue;
             }
         }
         const TextKey volume{other.namespace_, other.volume_id, {}};
-        if (tables.host_volumes.find<HostVolumeById>(volume) != nullptr ? is_only_one : !is_new) {
+        const bool exists =
+            !other.node_id.empty() || tables.host_volumes.find<HostVolumeById>(volume) != nullptr;
+        // A static volume may have been registered as a dynamic one.
+        if (other.node_id == node_id || (exists ? is_only_one : !is_new)) {
             superseded.push_back(it.slot());
         }
     }
@@ -64,8 +78,8 @@ void remove_superseded_claims(
 
 void Applying::claim_volumes(const AllocView& alloc) {
     for (const auto& [name, request] : alloc.group().volumes) {
-        const bool has_defaults = feature_level(tables_) >= kLevelOfDefaultClaims;
-        const bool by_default = has_defaults && claims_by_default(alloc, request);
+        const std::uint64_t level = feature_level(tables_);
+        const bool by_default = claims_by_default(alloc, request, level);
         const model::Node* node = request.type == "host" && (request.sticky || by_default)
                                       ? tables_.nodes.find<NodeById>({alloc.node_id()})
                                       : nullptr;
@@ -75,11 +89,17 @@ void Applying::claim_volumes(const AllocView& alloc) {
             continue;
         }
         const std::string& named = node->host_volumes.find(source)->second.id;
-        const auto volume_id = Uuid::parse(named);
+        auto volume_id = Uuid::parse(named);
+        model::TaskGroupHostVolumeClaim claim;
+        if (named.empty() && level >= kStaticClaimsLevel &&
+            !model::is_portable_volume(*node, source)) {
+            volume_id = Uuid::derived(node->id, pair_hash("volume", source));
+            claim.node_id = node->id.str();
+            claim.node_name = node->name;
+        }
         if (!volume_id) {
             continue;
         }
-        model::TaskGroupHostVolumeClaim claim;
         // There is one claim for each volume and group: the next allocation there takes it over.
         const Uuid of_job =
             Uuid::derived(*volume_id, pair_hash(alloc.namespace_(), alloc.job_id()));
@@ -92,8 +112,10 @@ void Applying::claim_volumes(const AllocView& alloc) {
         claim.volume_name = source;
         const Slot slot =
             tables_.host_volume_claims.slot_of<HostVolumeClaimById>({claim.id, {}, {}});
-        if (has_defaults) {
-            remove_superseded_claims(*this, alloc.job(), claim, by_default, slot == kNoSlot);
+        if (level >= kLevelOfDefaultClaims) {
+            remove_superseded_claims(
+                *this, alloc.job(), claim, node->id.str(), by_default, slot == kNoSlot
+            );
         }
         stamp(claim, slot == kNoSlot ? nullptr : tables_.host_volume_claims.at(slot));
         Change& change = note(

@@ -93,9 +93,12 @@ Result<void> apply(Applying& a, const ClusterMetaSet& command) {
         (command.feature_level >= kStorageQuotaLevel && !command.region.empty())) {
         row.region = command.region;
     }
-    const bool starts_default_claims = row.feature_level < kLevelOfDefaultClaims &&
-                                       command.feature_level >= kLevelOfDefaultClaims;
-    if (row.feature_level < kInstanceRecordsLevel && command.feature_level >= kInstanceRecordsLevel) {
+    const auto reaches = [&](std::uint64_t level) {
+        return row.feature_level < level && command.feature_level >= level;
+    };
+    const bool starts_default_claims =
+        reaches(kLevelOfDefaultClaims) || reaches(kStaticClaimsLevel);
+    if (reaches(kInstanceRecordsLevel)) {
         adopt_instance_records(a.heap(), a.tables());
     }
     row.feature_level = std::max(row.feature_level, command.feature_level);

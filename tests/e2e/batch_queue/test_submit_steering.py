@@ -89,8 +89,8 @@ def test_logs_have_the_last_attempts_in_input_order(server, tmp_path):
 
 def test_what_has_no_effect_is_named(server, tmp_path):
     write(tmp_path, {"a.in": ""})
-    done = submit(server, "-wait", "-driver", "raw_exec", "-memory", "16M", "-each", "*.in", "dd if=/dev/zero of=/dev/null bs=64M count=1 # {} {/.}", cwd=tmp_path)
-    assert done.returncode == 0 and "reserved but not enforced" in done.stderr and "the command gets {/.} as it is" in done.stderr
+    done = submit(server, "-wait", "-driver", "raw_exec", "-memory", "16M", "-each", "*.in", "dd if=/dev/zero of=/dev/null bs=64M count=1 # {} {#}", cwd=tmp_path)
+    assert done.returncode == 0 and "reserved but not enforced" in done.stderr and "gets {#} as it is" in done.stderr
     done = submit(server, "-wait", "-memory", "200M", "head -c 100M /dev/zero > /dev/shm/{.}")
     assert (done.returncode, done.stderr) == (0, "")
 

@@ -1,5 +1,6 @@
 """A project keeps its kind and its released images, and a one-off command gets its input. Docker uses the classic image store."""
 
+import hashlib
 import json
 import os
 import pty
@@ -52,7 +53,12 @@ def test_a_start_runs_the_released_image_or_fails_and_a_purge_frees_it(world, tm
     subprocess.run([*server.before, BINARY, "job", "run-once", "-i", "shop", "busybox", "sleep", "2"], env=server.environment, stdin=silent, timeout=DEADLINE, check=True)
     os.close(silent)
     os.close(held)
-    assert "probably damaged" in host.run(BINARY, "job", "run-once", "shop", "busybox", "printf", "a\\351b").stderr
+    # The data exceeds the task's logs, and is neither text nor lines.
+    data = os.urandom(1 << 20) * 120
+    once = [*server.before, BINARY, "job", "run-once", "shop", "busybox"]
+    assert hashlib.sha256(subprocess.check_output([*once, "cat"], input=data, env=server.environment, timeout=5 * DEADLINE)).digest() == hashlib.sha256(data).digest()
+    short = subprocess.run([*once, "sh", "-c", "printf 'a\\351b'; printf '\\377' >&2; exit 3"], env=server.environment, capture_output=True, timeout=DEADLINE, check=False)
+    assert (short.returncode, short.stdout, short.stderr[-1:]) == (3, b"a\351b", b"\377")
 
     stop()
     host.docker("image", "prune", "-af")
@@ -126,17 +132,16 @@ def test_a_one_off_command_does_not_drop_its_input(tmp_path):
         agent.api().put("/v1/jobs", {"Job": {"ID": "db", "TaskGroups": [{"Name": "g", "Count": 0, "Tasks": [task]}]}})
         (dump := tmp_path / "dump").write_text("row\n" * 300_000)
         with dump.open("rb", buffering=0) as rows:
-            refused = agent.cli("job", "run-once", "db", "true", stdin=rows, check=False)
-            assert refused.returncode == 1 and "run-once -i" in refused.stderr and len(agent.api().get("/v1/jobs")) == 1
-            done = agent.cli("job", "run-once", "-i", "db", "wc -l; exit 3", stdin=rows, check=False)
+            assert agent.cli("job", "run-once", "-i=false", "db", "wc -l", stdin=rows).stdout.strip() == "0"
+            done = agent.cli("job", "run-once", "db", "wc -l; exit 3", stdin=rows, check=False)
             assert (done.returncode, done.stdout.strip()) == (3, "300000"), done.stderr
             rows.seek(0)
             assert agent.cli("job", "run-once", "-i", "db", "head", "-n", "1", stdin=rows).stdout == "row\n"
             # A shell loop has read the first line of its list.
             rows.seek(4)
-            assert "standard input" not in agent.cli("job", "run-once", "db", "true", stdin=rows).stderr and rows.tell() == 4
-        assert "standard input" in agent.cli("job", "run-once", "db", "true", input="row\n").stderr.splitlines()[-1]
-        assert "standard input" not in agent.cli("job", "run-once", "db", "true", input="").stderr
+            assert agent.cli("job", "run-once", "db", "cat", stdin=rows).stdout == "" and rows.tell() == 4
+        for piped in ("row\n", ""):
+            assert agent.cli("job", "run-once", "db", "cat", input=piped).stdout == piped
 
         # Ctrl-C ends the producer too, and the command must not take that for the end of its input.
         line = [BINARY, "job", "run-once", "-i", "-address", "http://" + agent.addresses()["http"], "db", f"cd {tmp_path}; cat > new && mv new rows"]

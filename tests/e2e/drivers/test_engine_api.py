@@ -158,3 +158,22 @@ def test_every_socket_block_of_podman_counts(plugin):
             assert len(engine.containers) == 1
         for engine in engines.values():
             engine.close()
+
+
+def test_an_update_fetches_its_image_before_it_stops_the_old_instance(place):
+    engine, agent = place(pull_error="manifest unknown")
+    api = agent.api()
+
+    def deploy(image, version):
+        run(agent, job("shop", "docker", {"image": image}, kind="service", group={"Update": {"MinHealthyTime": 10**8, "HealthyDeadline": 30 * 10**9}}))
+        return api.wait("the deployment's end", "/v1/job/shop/deployment",
+                        lambda found: found and found["JobVersion"] == version and found["Status"] in ("successful", "failed") and found)
+
+    assert deploy("app:1", 0)["Status"] == "successful"
+    mistyped = deploy("app:typo", 1)
+    assert [(one["DesiredStatus"], one["ClientStatus"]) for one in api.get("/v1/job/shop/allocations")] == [("run", "running")]
+    assert mistyped["Status"] == "failed" and "manifest unknown" in mistyped["StatusDescription"]
+    engine.pull_error, known = "", len(engine.requests)
+    assert deploy("app:2", 2)["Status"] == "successful"
+    calls = [path for method, path in engine.requests[known:] if method == "POST"]
+    assert "/images/create" in calls[0] and sum("/images/create" in path for path in calls) == 1, calls

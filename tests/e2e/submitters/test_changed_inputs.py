@@ -144,10 +144,11 @@ def test_an_upload_is_sent_again_and_keeps_its_successes(project):
     project.job = project.submit("-upload", "work", "-each", "data/*", "-collect", "out/*", line).stdout.strip()
     project.cli("job", "wait", "-to", "work", project.job)
     first = (project.path / "work/out/b").read_text()
-    write(project.path, {"work/data/a": "a\n", "work/data/b": "edited\n"})
+    write(project.path, {"work/data/a": "a\n", "work/data/c": "edited\n"})
     assert "1 input is new" in project.resume("-to", "work").stderr
     assert "3 of 3 items succeeded" in project.resume("-reread").stderr
     assert (project.path / "work/out/b").read_text() == first and (project.path / "work/out/a").read_text().startswith("a\n")
+    assert (project.path / "work/out/c").read_text().startswith("edited\n")
     assert [row[0] for row in project.plan()] == ["keep"] * 3
 
 

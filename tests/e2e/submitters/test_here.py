@@ -50,7 +50,7 @@ def test_a_sweep_equals_that_of_gnu_parallel(agent, tmp_path, seed, form):
     lines = draw.choice(["", "\ufeff"]) + "".join(name + draw.choice(["\n", "\r\n", "\n\n", "\r\n\r\n"]) for name in inputs)
     (ours / "list").write_bytes(lines.encode())
     source = draw.choice([("-each", "data/**"), ("-each-line", "list"), ("-each-line", "-")])
-    first = here(agent, *source, "--", *(words if form == "words" else [" ".join(words)]), cwd=ours, input=lines, code=1)
+    first = here(agent, *source, "--", *(words if form == "words" else [" ".join(words)]), cwd=ours, input=lines if source[1] == "-" else "", code=1)
     assert len(results_in(ours)) == 7
     write(ours, {"step": step})
     assert submit(agent, *advised(first.stderr, "-resume")).returncode == 0

@@ -164,9 +164,8 @@ class Trial:
         copies = self.site.machine.root / "var/lib/nomad-lite/client/backups/copies"
         subprocess.run(["mount", "--mkdir", "-t", "tmpfs", "-o", "size=64k", "none", copies], check=True)
         with changing(self.site.files / "log"):
-            for _ in range(3):
-                assert not self.conditions()
-                assert self.back_up("-keep", "2")
+            # A backup is consistent if a busy machine holds up the writer meanwhile.
+            until("a failed backup", lambda: not self.back_up("-keep", "2"), 5 * DEADLINE)
         self.promised = None
         yield True
         subprocess.run(["umount", copies], check=True)

@@ -118,17 +118,20 @@ def test_verification_keeps_to_its_limit_and_can_be_turned_off(site):
 
 
 def test_inconsistent_backups_can_be_accepted(site):
-    warned = []
+    def back_up(*command):
+        """Returns the exit code of an inconsistent backup. One is consistent if a busy machine holds up the writer meanwhile."""
+        def attempt():
+            done = site.machine.cli(*command, check=False)
+            return site.machine.get("/v1/volume/backup/files")["Warning"] and [done.returncode]
 
-    def back_up():
-        warned.append("is inconsistent" in site.nomad("volume", "backup", "files"))
-        return warned[-3:] == [True] * 3
+        with changing(site.files / "log"):
+            return until("an inconsistent backup", attempt, 5 * DEADLINE)[0]
 
-    # A backup is consistent if a busy machine holds up the writer meanwhile.
-    with changing(site.files / "log"):
-        until("three inconsistent backups in a row", back_up, 5 * DEADLINE)
+    assert back_up("volume", "backup", "files") == 1
     (problem,) = site.problems()
+    site.nomad("cluster", "backup", "-status", code=1)
     site.nomad(*problem["Verdict"]["Help"].split("nomad-lite ")[1].split())
+    assert not site.problems() and back_up("volume", "backup", "files") == 0
     site.nomad("cluster", "backup", "-status")
     assert not site.problems() and "is inconsistent" in site.machine.cli("doctor", check=False).stdout
     site.nomad("volume", "backup", "-file-by-file=false", "files")

@@ -229,10 +229,10 @@ def test_a_writer_that_cannot_be_paused_is_reported_everywhere(tmp_path):
         program = "import time\nwith open('log', 'ab', 0) as log:\n  while log.write(b'line'): time.sleep(0.001)"
         with subprocess.Popen(["nice", "-n", "-20", sys.executable, "-c", program], cwd=tmp_path / "db") as writer:
             try:
-                said = shell(agent, "nomad-lite volume backup db")
+                said = shell(agent, "nomad-lite volume backup db", fails=True)
             finally:
                 writer.kill()
-        assert re.search(r"Warning: the backup is inconsistent: .*outside this node's allocations", said), said
+        assert re.search(r"the stored backup is inconsistent: .*outside this node's allocations", said), said
         said = shell(agent, "nomad-lite volume status db; nomad-lite volume restore -replace db")
         assert "the last backup is inconsistent" in said and re.search(r"Warning: backup \w+ is inconsistent", said), said
         assert "max_pause must be between" in shell(agent, "nomad-lite volume backup -max-pause 1h db", fails=True)

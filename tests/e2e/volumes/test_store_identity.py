@@ -118,3 +118,18 @@ def test_the_store_of_an_earlier_release_is_known_by_its_backups(tmp_path):
         (tmp_path / "share").rename(tmp_path / "store")
         shell(agent, BACK_UP)
         until("the condition to end", lambda: not advice(agent))
+
+
+def test_a_mount_point_of_fstab_becomes_the_store_only_once_it_is_mounted(tmp_path):
+    (tmp_path / "fstab").write_text(f"/dev/absent {tmp_path}/store ext4 noauto 0 0\n")
+    (wrapper := tmp_path / "nomad-lite").write_text(f"""#!/bin/sh
+exec unshare --mount sh -c 'mount --bind {tmp_path}/fstab /etc/fstab && exec {BINARY} "$@"' sh "$@"
+""")
+    wrapper.chmod(0o755)
+    with Cluster() as cluster:
+        cluster.binary = str(wrapper)
+        agent = backup_agent(cluster, shared=tmp_path / "store", files=tmp_path / "files")
+        (tmp_path / "files/orders").write_text("monday")
+        assert "is in /etc/fstab but is not mounted" in shell(agent, BACK_UP, fails=True)
+        assert not list((tmp_path / "store").glob("_*"))
+        shell(agent, f"nsenter --mount --target {agent.popen.pid} mount -t tmpfs none {tmp_path}/store; {BACK_UP}")

@@ -187,15 +187,14 @@ def test_doctor_names_a_volume_whose_backup_is_inconsistent(tmp_path):
         for number in range(200):
             (tmp_path / f"ledger/{number}").write_bytes(os.urandom(1 << 16))
 
-        def after_backup():
-            shell(agent, "nomad-lite volume backup ledger")
+        def after_backup(fails=False):
+            shell(agent, "nomad-lite volume backup ledger", fails=fails)
             done = agent.cli("doctor", check=False)
             return done.returncode, " ".join(done.stdout.split())
 
-        code, said = after_backup()
-        assert "inconsistent" not in said
+        assert "inconsistent" not in after_backup()[1]
         with changing(tmp_path / "ledger/rows"):
-            same_code, said = after_backup()
+            code, said = after_backup(fails=True)
         assert re.search(r'"ledger" is inconsistent and has no dump.*-before.*last consistent backup was made \S+ ago', said), said
-        assert same_code == code and not agent.api().get("/v1/overview")["Problems"]
+        assert code != 0 and agent.api().get("/v1/overview")["Problems"]
         assert "inconsistent" not in after_backup()[1]

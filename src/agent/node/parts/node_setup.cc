@@ -5,10 +5,13 @@
 #include "base/in_progress.h"
 #include "drivers/fingerprint/cpu.h"
 #include "drivers/registry.h"
+#include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
+#include "io/mount_table.h"
 #include "io/time_zones.h"
 #include "jobspec/publish_options.h"
+#include "model/allocation/volume_claim.h"
 #include "server/runs/earlier_results.h"
 
 #include <algorithm>
@@ -65,6 +68,13 @@ model::Node make_node(const NodeSetup& setup) {
             .path = volume.path.value_or(""),
             .read_only = volume.read_only.value_or(false)
         };
+        if (!io::has_local_data(volume.path.value_or(""))) {
+            node.attributes[model::portable_volume_attribute(name)] = "true";
+        }
+    }
+    if (setup.rebooted) {
+        node.attributes[model::kRebootedAtAttribute] =
+            std::to_string(io::wall_now().unix_ns / seconds(1).ns);
     }
     auto& reserved = node.reserved_resources.ensure();
     reserved.cpu.ensure();

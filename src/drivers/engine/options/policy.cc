@@ -188,13 +188,19 @@ Result<void> take_endpoint(const EnginePlugin& plugin, EnginePolicy& out) {
         );
     }
     if (plugin.tls) {
-        out.tls = {plugin.tls->ca, plugin.tls->cert, plugin.tls->key};
+        out.tls = {
+            .ca_file = plugin.tls->ca, .cert_file = plugin.tls->cert, .key_file = plugin.tls->key
+        };
     } else if (const char* verify = std::getenv("DOCKER_TLS_VERIFY");
                written.empty() && verify != nullptr && *verify != '\0' &&
                out.endpoint.starts_with("tcp://")) {
         const char* folder = std::getenv("DOCKER_CERT_PATH");
         const std::string base = folder != nullptr ? folder : "/root/.docker";
-        out.tls = {base + "/ca.pem", base + "/cert.pem", base + "/key.pem"};
+        out.tls = {
+            .ca_file = base + "/ca.pem",
+            .cert_file = base + "/cert.pem",
+            .key_file = base + "/key.pem"
+        };
     }
     if (out.endpoint.starts_with("unix://")) {
         // Nothing is to be encrypted there, though Nomad's own example has both.

@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "base/value.h"
-#include "drivers/connection/tls_relay.h"
+#include "io/http/tls.h"
 
 #include <cstdint>
 #include <optional>
@@ -39,7 +39,7 @@ struct EnginePolicy {
     Engine engine{};
     bool strict{};
     std::string endpoint;
-    EngineTls tls;
+    io::http::TlsOptions tls;
     /// Podman only: the name that tasks may give as `socket`, and further services with theirs.
     std::string socket_name{"default"};
     std::vector<std::pair<std::string, std::string>> other_sockets;
