@@ -62,10 +62,16 @@ struct Peer {
     /// Heard from within the last seconds.
     bool alive = true;
     Duration last_contact;
+    /// False while its disk is full or does not respond. Only the leader knows this of the others.
+    bool stores_entries = true;
+    /// The last log entry that it is known to have stored.
+    Index last_index{};
     /// The highest level that its program supports (state/features.h).
     std::uint64_t feature_level = 0;
     /// When it first ran that program. Zero if it does not report this.
     WallTime upgrade_time{};
+
+    bool is_healthy() const { return alive && stores_entries; }
 };
 
 struct ClusterView {

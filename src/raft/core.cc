@@ -403,6 +403,8 @@ RoleChange Core::current_role() const {
 }
 
 Status Core::status() const {
+    // A follower that responds, and stores nothing of what it lacks for so long, has a broken disk.
+    constexpr Duration kStoresWithin = seconds(5);
     Status s;
     s.self = options_.self;
     s.role = role();
@@ -438,6 +440,7 @@ Status Core::status() const {
                 .mode = p.mode,
                 .inflight = p.inflight.size(),
                 .last_contact = p.contact,
+                .stores_entries = !p.is_disk_full && p.contact - p.stored_at < kStoresWithin,
             });
         }
     }

@@ -204,6 +204,8 @@ struct PeerStatus {
     ProgressMode mode{ProgressMode::Probe};
     std::size_t inflight{0};
     Instant last_contact;
+    /// False if its disk is full, or it has lagged behind for seconds without storing anything.
+    bool stores_entries{true};
 };
 
 /// A snapshot of everything worth looking at: for tests, metrics and operators alike.

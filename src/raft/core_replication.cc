@@ -31,6 +31,7 @@ Progress Core::fresh_progress() const {
     p.active = now_;
     p.contact = now_;
     p.moved_at = now_;
+    p.stored_at = now_;
     return p;
 }
 
@@ -206,7 +207,7 @@ void Core::on_append_response(const Message& m) {
     }
     if (m.index > p.match) {
         p.match = m.index;
-        p.moved_at = now_;
+        p.moved_at = p.stored_at = now_;
         p.answered(p.match);
         p.next = std::max(p.next, p.match.next());
     }
@@ -486,6 +487,7 @@ void Core::on_heartbeat(const Message& m) {
     Message answer = make(MessageKind::HeartbeatResponse, m.from);
     answer.round = m.round;
     answer.index = log_.last();
+    answer.reject = disk_full_;
     send_now(std::move(answer));
 }
 
@@ -500,6 +502,8 @@ void Core::on_heartbeat_response(const Message& m) {
     }
     Progress& p = at->second;
     p.contact = p.active = now_;
+    p.is_disk_full = m.reject;
+    p.stored_at = p.match >= log_.last() ? now_ : p.stored_at;
     p.round = NL_PLANTED(read_round_confused) ? leader->round : std::max(p.round, m.round);
     if (p.mode == ProgressMode::Probe && now_ - p.sent_at >= heartbeat()) {
         p.probe_sent = false;

@@ -258,6 +258,30 @@ TEST(Core, AFullDiskTakesNothingNewAndStandsForNothing) {
     EXPECT_EQ(core.last(), Index(3));
 }
 
+TEST(Core, ALeaderKnowsWhichFollowersStoreEntries) {
+    Core core = core_of({.term = Term(2)}, log_of({{Index(1), Term(2)}}, 2));
+    core.tick(core.next_deadline());
+    static_cast<void>(core.take_ready());
+    core.step(from_peer(MessageKind::PreVoteResponse, 3), at(1001));
+    core.persisted(*core.take_ready()->persist, at(1002));
+    core.step(from_peer(MessageKind::VoteResponse, 3), at(1003));
+    ASSERT_EQ(core.status().role, Role::Leader);
+    Message beat = from_peer(MessageKind::HeartbeatResponse, 3);
+    const auto stores_at = [&](std::int64_t ms) {
+        core.step(beat, at(ms));
+        const Status status = core.status();
+        return std::ranges::find(status.peers, beat.from, &PeerStatus::id)->stores_entries;
+    };
+    EXPECT_TRUE(stores_at(1004));
+    EXPECT_FALSE(stores_at(7000)) << "it responds, but has not stored the leader's first entry";
+    Message stored = from_peer(MessageKind::AppendResponse, 3);
+    stored.index = beat.index = Index(3);
+    core.step(stored, at(7001));
+    EXPECT_TRUE(stores_at(20'000)) << "it has everything";
+    beat.reject = true;
+    EXPECT_FALSE(stores_at(20'001)) << "its disk is full";
+}
+
 TEST(Core, ALeaderCommitsNoEntryOfAnEarlierTermByCounting) {
     Core core = core_of({.term = Term(2)}, log_of({{Index(1), Term(2)}}, 2));
     core.tick(core.next_deadline());

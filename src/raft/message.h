@@ -103,7 +103,7 @@ enum class MessageKind : unsigned char {
         6,  // index: the last entry that matches; or reject, index asked about, hint and hint_term
     HeartbeatRequest =
         7,  // index: what the follower is known to hold; commit (never beyond it); round
-    HeartbeatResponse = 8,  // round
+    HeartbeatResponse = 8,  // round; reject while the disk is full
     InstallSnapshot =
         9,  // index, log_term, membership; the content is already in the receiver's snapshot store
     TimeoutNow = 10,    // leadership transfer: campaign at once (thesis 3.10)

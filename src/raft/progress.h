@@ -37,6 +37,9 @@ struct Progress {
     /// When the last append left, and when the window last moved.
     Instant sent_at;
     Instant moved_at;
+    /// When it last stored an entry, or had them all.
+    Instant stored_at;
+    bool is_disk_full{false};
     Instant contact;
     /// Like contact, but forgives the time in which this server itself was not running.
     Instant active;

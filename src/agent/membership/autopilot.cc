@@ -186,7 +186,8 @@ std::optional<raft::Change> Autopilot::next_change(const server::ReplicaStatus& 
     for (const raft::PeerStatus& peer : status.raft.peers) {
         const Duration silent = now - peer.last_contact;
         log_silence(status.raft.membership, peer.id, silent);
-        const bool healthy = silent <= silence_max && peer.match + trailing >= status.raft.last;
+        const bool healthy = silent <= silence_max && peer.stores_entries &&
+                             peer.match + trailing >= status.raft.last;
         if (!healthy) {
             healthy_since_.erase(peer.id);
         }

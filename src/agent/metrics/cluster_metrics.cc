@@ -197,7 +197,7 @@ void add_cluster_metrics(api::Metrics& metrics, ServerHost& server, const std::s
     std::int64_t alive = 0;
     for (const api::Peer& peer : context.cluster.peers) {
         voters += peer.voter ? 1 : 0;
-        alive += peer.voter && peer.alive ? 1 : 0;
+        alive += peer.voter && peer.is_healthy() ? 1 : 0;
     }
     const auto gauge = [&](const char* name, std::int64_t value) {
         metrics.gauges.push_back(

@@ -105,6 +105,13 @@ std::shared_ptr<const Contexts::SeenPeers> Contexts::see_peers(
         }
         const auto found = std::ranges::find(status->raft.peers, member.id, &raft::PeerStatus::id);
         const bool is_heard = member.id != parts_.self && found != status->raft.peers.end();
+        if (is_heard) {
+            peer.stores_entries = found->stores_entries;
+            peer.last_index = found->match;
+        } else if (member.id == parts_.self) {
+            peer.stores_entries = !status->raft.disk_full;
+            peer.last_index = status->raft.stable;
+        }
         seen->heard.push_back(is_heard ? found->last_contact : Instant::max());
         seen->peers.push_back(std::move(peer));
     }

@@ -360,8 +360,8 @@ Outcome autopilot_health(const Request&, const PathValues&, const Context& conte
         health.leader = peer.id == context.cluster.leader;
         health.last_contact = peer.last_contact;
         health.last_term = static_cast<std::int64_t>(context.cluster.term.value);
-        health.last_index = context.cluster.last_log_index;
-        health.healthy = peer.alive;
+        health.last_index = peer.last_index;
+        health.healthy = peer.is_healthy();
         health.voter = peer.voter;
         if (const auto& since = context.cluster.stable_since; since != nullptr) {
             const auto found = since->find(peer.id);
@@ -370,7 +370,7 @@ Outcome autopilot_health(const Request&, const PathValues&, const Context& conte
         out.servers.push_back(health);
         if (peer.voter) {
             ++voters;
-            healthy_voters += peer.alive ? 1 : 0;
+            healthy_voters += peer.is_healthy() ? 1 : 0;
             out.voters.push_back(health.id);
         }
         if (health.leader) {

@@ -143,7 +143,7 @@ Result<std::optional<ServerId>> successor_of_server(const Context& context, cons
         if (&peer == removed || !peer.voter) {
             continue;
         }
-        if (peer.alive && peer.last_contact < kServerContactWindow) {
+        if (peer.is_healthy() && peer.last_contact < kServerContactWindow) {
             up.push_back(peer.id);
         } else {
             down.push_back(peer.name);

@@ -14,8 +14,20 @@ namespace {
 /// A restart of an agent is shorter.
 constexpr Duration kServerDownAfter = seconds(8);
 
-void add_silent_servers(const Context& c, std::vector<server::Condition>& out) {
+constexpr const char* kServerDiskHelp =
+    "Free space on that machine, or enlarge its disk. The server then continues by itself.";
+
+void add_unhealthy_servers(const Context& c, std::vector<server::Condition>& out) {
     for (const Peer& peer : c.cluster.peers) {
+        if (peer.id != c.cluster.self && peer.alive && !peer.stores_entries) {
+            out.push_back(server::make_condition(
+                server::ConditionKind::ServerDiskFull,
+                {.id = peer.name,
+                 .reason = "it stores no writes, as when its disk is full, so it does not count "
+                           "toward the quorum",
+                 .help = kServerDiskHelp}
+            ));
+        }
         if (!c.cluster.is_leader() || peer.alive || peer.last_contact < kServerDownAfter) {
             continue;
         }
@@ -71,8 +83,7 @@ std::vector<server::Condition> own_conditions(const Context& c) {
                            ? "its disk is full, so writes and scheduling have stopped, and other "
                              "statuses may be out of date"
                            : "its disk is full, so it does not count toward the quorum",
-             .help = "Free space on that machine, or enlarge its disk. The server then continues "
-                     "by itself."}
+             .help = kServerDiskHelp}
         ));
     }
     return out;
@@ -90,7 +101,7 @@ std::vector<server::Condition> open_conditions(
     const auto operations = stored_operations(c).value_or(server::OperationList{});
     std::vector<server::Condition> out =
         server::state_conditions(c.state, operations, c.wall, query);
-    add_silent_servers(c, out);
+    add_unhealthy_servers(c, out);
     std::ranges::move(own_conditions(c), std::back_inserter(out));
     std::ranges::move(backup_conditions(c), std::back_inserter(out));
     if (c.cluster.reported) {

@@ -94,6 +94,18 @@ TEST_F(Conditions, ShortDropsOfALinkDoNotAddUp) {
     EXPECT_EQ(notices_of(ServiceDown, 3, 9, 10), 1U);
 }
 
+TEST_F(Conditions, AFollowerThatStoresNothingIsUnhealthy) {
+    rig_.cluster.peers[2].stores_entries = false;
+    rig_.cluster.peers[2].last_index = Index(7);
+    ASSERT_EQ(listed().size(), 1U);
+    EXPECT_EQ(text_at(listed()[0], {"Verdict", "Cause"}), "server-disk-full");
+    const Response response = rig_.ask("GET", "/v1/operator/autopilot/health");
+    const Value health = *wire::parse_json(response.body);
+    EXPECT_EQ(response.status, 429);
+    EXPECT_EQ(int_at(health, {"FailureTolerance"}), 0);
+    EXPECT_EQ(int_at(list_at(health, {"Servers"}).at(2), {"LastIndex"}), 7);
+}
+
 TEST_F(Conditions, AServerReportsItsOwnFullDiskAndMissingLeader) {
     EXPECT_TRUE(own_conditions(rig_.context()).empty());
     rig_.cluster.is_disk_full = true;

@@ -204,7 +204,10 @@ Result<Look> query_overview(const Context& c, const std::string& ns, Duration ru
     for (server::Condition& condition : open_conditions(c, {ns, count})) {
         Subject& subject = condition.subject;
         if (!may_see_subject(c, ns, subject)) {
-            if (!is_own_condition(condition)) {
+            const Peer* self = c.cluster.peer(c.cluster.self);
+            const bool is_other_server = condition.kind == server::ConditionKind::ServerDiskFull &&
+                                         self != nullptr && subject.id != self->name;
+            if (!is_own_condition(condition) || is_other_server) {
                 continue;
             }
             // This makes every other status stale, so all callers see it, without the names.

@@ -11,9 +11,9 @@ namespace nl::cli {
 namespace {
 
 /// Only the leader hears from every server, so any other agent's list may call a failed one alive.
-/// The names of those that the leader calls failed; none where the token may not ask.
-std::set<std::string> failed_servers(Api& api, const std::string& region) {
-    std::set<std::string> out;
+/// The statuses of those that the leader calls unhealthy; none where the token may not ask.
+StringMap unhealthy_servers(Api& api, const std::string& region) {
+    StringMap out;
     // 429 is the answer of a cluster that is not well.
     const auto reply =
         api.exchange("GET", {"operator", "autopilot", "health"}, {{"region", region}}, "");
@@ -23,7 +23,9 @@ std::set<std::string> failed_servers(Api& api, const std::string& region) {
     const auto health = parse_json(reply->body);
     for (const Value& item : health ? Doc(*health)["Servers"].list() : Value::List{}) {
         if (Doc(item)["SerfStatus"].text() == "failed") {
-            out.insert(Doc(item)["Name"].text());
+            out[Doc(item)["Name"].text()] = "failed";
+        } else if (!Doc(item)["Healthy"].is_null() && !Doc(item)["Healthy"].flag()) {
+            out[Doc(item)["Name"].text()] = "unhealthy";
         }
     }
     return out;
@@ -58,11 +60,11 @@ Result<int> run_members(Context& context, Api& api) {
             lacks_leader = true;
             continue;
         }
-        const std::set<std::string> failed = failed_servers(api, region);
+        const StringMap unhealthy = unhealthy_servers(api, region);
         for (Value& other : members) {
             const Doc one(other);
-            if (one["Tags"]["region"].text() == region && failed.contains(one["Name"].text())) {
-                other.as_map()->insert_or_assign("Status", "failed");
+            if (one["Tags"]["region"].text() == region && unhealthy.contains(one["Name"].text())) {
+                other.as_map()->insert_or_assign("Status", unhealthy.at(one["Name"].text()));
             }
         }
     }

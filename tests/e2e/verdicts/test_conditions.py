@@ -112,6 +112,24 @@ def test_dockers_own_full_disk_is_a_condition(tmp_path):
 
 
 @needs_root
+def test_a_follower_with_a_full_disk_is_unhealthy():
+    with Cluster() as cluster, small_disk(Path(cluster.folder, "server3")) as fill:
+        server, _, full = cluster.start_servers(3)
+
+        def health():
+            return json.loads(server.cli("operator", "autopilot", "health", "-json", check=False).stdout or "{}")
+
+        until("a spare vote", lambda: health().get("FailureTolerance") == 1)
+        fill(True)
+        until("the lost vote", lambda: server.cli("namespace", "apply", "more", check=False).returncode == 0 and health().get("FailureTolerance") == 0)
+        assert [one["Name"] for one in health()["Servers"] if not one["Healthy"]] == [f"{full.name}.global"]
+        assert "unhealthy" in server.cli("server", "members").stdout
+        listed_everywhere(server, "server-disk-full")
+        fill(False)
+        until("the spare vote's return", lambda: health().get("FailureTolerance") == 1)
+
+
+@needs_root
 def test_a_server_notifies_without_a_writable_disk():
     with Webhook().listen() as hook, Cluster() as cluster, small_disk(Path(cluster.folder, "server1")) as fill:
         (server,) = cluster.start_servers(1, agent=webhook(hook.port))
