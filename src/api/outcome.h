@@ -260,6 +260,13 @@ struct AskPublishing {
 struct ReadQueue {
     std::shared_ptr<const server::QueueQuery> query;
 };
+/// Reads a job's restarts that are only in the leader's memory (server/updates/restarts.h), after
+/// it has taken `write`, unless that is null. Errors: NotLeader.
+struct AskRestarts {
+    std::string namespace_;
+    std::string job_id;
+    std::shared_ptr<const model::Evaluation> write{};
+};
 using AnyServerCall = std::variant<
     RemovePeer,
     TransferLeadership,
@@ -291,6 +298,7 @@ using AnyServerCall = std::variant<
     AskRegions,
     AwaitRegions,
     ReadQueue,
+    AskRestarts,
     AskAutoscaler>;
 struct ServerCall : AnyServerCall {
     using variant::variant;
@@ -337,6 +345,8 @@ struct ServerAnswered {
     DownloadSource download{};
     /// ReadQueue.
     std::shared_ptr<const server::QueueReport> queue{};
+    /// AskRestarts.
+    std::vector<std::shared_ptr<const model::Evaluation>> restarts{};
 };
 
 struct Wait : std::variant<WaitChange, WaitProposal, WaitNode, WaitServer> {

@@ -40,13 +40,6 @@ inline const NodeEvent* last_eligibility_event(const Node& node) {
     return out;
 }
 
-/// Begins the description of a rolling restart that has given up.
-inline constexpr std::string_view kStuckRestartPrefix = "it cannot go on";
-
-inline bool is_stuck_restart(std::string_view description) {
-    return description.starts_with(kStuckRestartPrefix);
-}
-
 inline bool is_unrestorable_backup(std::string_view error) {
     return error.starts_with(kUnrestorableBackupPrefix);
 }

@@ -41,7 +41,6 @@ struct Task {
     std::string name{};
     State state{};
     bool has_failed{};
-    bool is_paused{};
     std::int64_t restarts{};
     WallTime started_at{};
     WallTime last_restart{};
@@ -95,15 +94,12 @@ struct Allocation {
     bool has_deployment_status{};
     bool is_canary{};
     std::optional<bool> is_healthy{};
-    /// It worked until a user had it restarted or replaced, and has not worked since.
-    bool has_unproven_restart{};
     Rollout rollout{};
     Replacement replacement{};
     std::vector<Task> tasks{};
 
     bool runs() const { return is_wanted && status == Status::Running; }
     bool is_live() const { return runs() || (is_wanted && status == Status::Pending); }
-    bool is_paused() const { return std::ranges::any_of(tasks, &Task::is_paused); }
     std::string short_id() const { return id.substr(0, id.find('-')); }
 };
 using Allocations = std::vector<Allocation>;
@@ -113,8 +109,6 @@ struct HealthRule {
     bool has_checks{};
     Duration min_healthy_time{seconds(10)};
     Duration deadline{minutes(5)};
-    /// An allocation counts as running as soon as a prestart task does, so these must run too.
-    std::vector<std::string> main_tasks{};
 };
 
 }  // namespace nl::outcome

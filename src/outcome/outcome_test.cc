@@ -4,11 +4,10 @@
 //   at SECONDS
 //   alloc ID STATUS WORD...   replaces that allocation; see allocation_of() for the words. `events`
 //                             lists KIND@TIME for its task, which is named after the group.
-//   change, deployment, check, steps, recovery, job, before, unanswered, leaving, replacement,
-//   versions: see the scenario that reads them
+//   change, deployment, check, steps, recovery, versions: see the scenario that reads them
 
+#include "outcome/changed_version.h"
 #include "outcome/deployment_judge.h"
-#include "outcome/restart_gate.h"
 #include "outcome/task_failures.h"
 #include "outcome/value_judge.h"
 #include "release/testing/scenario.h"
@@ -74,7 +73,6 @@ Allocation allocation_of(const ScenarioLine& line) {
         .has_deployment_status = line.has("healthy"),
         .is_canary = line.has("canary"),
         .is_healthy = answer_at(line, "healthy"),
-        .has_unproven_restart = line.has("unproven"),
         .rollout =
             {line.has("waits"), line.has("turn"), line.has("taken"), answer_at(line, "works")}
     };
@@ -101,10 +99,7 @@ Allocation allocation_of(const ScenarioLine& line) {
         };
     }
     Task task{
-        .name = out.group,
-        .state = Task::State::Dead,
-        .is_paused = line.has("paused"),
-        .restarts = number_at(line, "restarts")
+        .name = out.group, .state = Task::State::Dead, .restarts = number_at(line, "restarts")
     };
     if (line.has("running") || line.has("pending")) {
         task.state = line.has("running") ? Task::State::Running : Task::State::Pending;
@@ -231,40 +226,7 @@ struct DeploymentScenario : Observer {
 };
 
 struct RestartScenario : Observer {
-    std::optional<RestartJudge> judge;
-    /// Shared, so that it stays where the gate has seen it.
-    std::shared_ptr<RestartedJob> gated_job;
-    std::shared_ptr<RestartGate> gate;
-
-    std::string judge_last_instance(const CheckProblems& checks) {
-        const ScenarioLine line = line_of("leaving");
-        const auto state_of = [&](const Allocation& alloc) {
-            return state_of_instance(gated_job->groups["web"], alloc, checks, time_at(0) + elapsed);
-        };
-        if (!gate) {
-            gated_job = std::make_shared<RestartedJob>(RestartedJob{"nomad-lite", "shop", 1});
-            gated_job->groups["web"] = {
-                .count = 3,
-                .health = {.has_checks = !line.has("unchecked")},
-                .may_have_standby = line.has("standby")
-            };
-            gate = std::make_shared<RestartGate>(*gated_job);
-            Allocations restarted;
-            for (const Allocation& alloc : allocs) {
-                gate->add(
-                    alloc, state_of(alloc), awaits_proof_of_restart(*gated_job, allocs, alloc)
-                );
-                if (std::ranges::count(line.list("restarted"), alloc.id) > 0) {
-                    restarted.push_back(alloc);
-                }
-            }
-            gate->note_restart(restarted, {});
-        }
-        gate->set_time(time_at(0) + elapsed);
-        return show(gate->judge({line.name}, allocs, state_of, elapsed).outcome);
-    }
-
-    std::string judge_versions() {
+    std::string run() {
         Allocations before = allocs;
         std::erase_if(before, [](const Allocation& alloc) { return alloc.is_wanted; });
         for (Allocation& alloc : before) {
@@ -273,44 +235,6 @@ struct RestartScenario : Observer {
         const RestartedJob job{"nomad-lite", "shop", number_at(line_of("versions"), "current")};
         const std::string change = describe_changed_version(job, before, allocs);
         return show(change.empty() ? succeeded() : failed(change));
-    }
-
-    std::string run() {
-        const Allocation before = allocation_of(line_of("before"));
-        CheckProblems checks;
-        for (const Allocation& alloc : allocs) {
-            const bool fails = std::ranges::count(line_of("check").list("failing"), alloc.id) > 0;
-            checks[alloc.id] = fails ? "refused" : "";
-        }
-        if (lines.contains("unanswered")) {
-            const Allocation& now = allocs.at(0);
-            return show(judge_unanswered_restart(before, now, checks.at(now.id), elapsed));
-        }
-        if (lines.contains("versions")) {
-            return judge_versions();
-        }
-        if (lines.contains("replacement")) {
-            const ScenarioLine line = line_of("replacement");
-            return show(judge_replacement(
-                allocs.at(0), line.has("successor"), line.has("scheduling"), minutes(5) - elapsed
-            ));
-        }
-        if (lines.contains("leaving")) {
-            return judge_last_instance(checks);
-        }
-        if (lines.contains("before")) {
-            const std::string crash = crash_since_restart(before, allocs.at(0));
-            return show(crash.empty() ? succeeded() : failed(crash));
-        }
-        if (!judge) {
-            RestartedJob job{"nomad-lite", "shop", 1, line_of("job").has("system")};
-            job.groups["web"] = {
-                number_at(line_of("job"), "count", 1), false, {.has_checks = true}
-            };
-            job.groups["migrate"] = {1, true};
-            judge.emplace(job);
-        }
-        return show(judge->judge(allocs, checks, elapsed));
     }
 };
 

@@ -1,7 +1,5 @@
 #include "outcome/task_failures.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -52,51 +50,6 @@ std::vector<Crash> crashes_of(const Task& task) {
         }
     }
     return out;
-}
-
-WallTime last_event_time(const Allocation& alloc, const std::string& task) {
-    const auto found = std::ranges::find(alloc.tasks, task, &Task::name);
-    return found == alloc.tasks.end() || found->events.empty()
-               ? WallTime{}
-               : std::ranges::max_element(found->events, {}, &Event::time)->time;
-}
-
-bool has_failed_after_start(const Allocation& alloc) {
-    const auto has_started = [](const Task& task) { return !task.started_at.is_zero(); };
-    return std::ranges::all_of(alloc.tasks, has_started) && first_failure(alloc).has_value();
-}
-
-bool has_crashed_since(const Allocation& before, const Allocation& now) {
-    return std::ranges::any_of(now.tasks, [&](const Task& task) {
-        const std::vector<Crash> crashes = crashes_of(task);
-        return !crashes.empty() && crashes.back().time > last_event_time(before, task.name);
-    });
-}
-
-std::string crash_since_restart(const Allocation& before, const Allocation& now) {
-    for (const Task& task : now.tasks) {
-        const WallTime known_until = last_event_time(before, task.name);
-        bool was_signaled = false;
-        bool has_started = false;
-        std::int64_t exit_code = 0;
-        for (const Event& event : task.events) {
-            if (event.kind == Event::Kind::RestartSignaled && event.time > known_until) {
-                was_signaled = true;
-                has_started = false;
-                exit_code = 0;
-            } else if (event.kind == Event::Kind::Started) {
-                has_started = was_signaled;
-            } else if (event.kind == Event::Kind::Terminated && has_started) {
-                exit_code = event.exit_code;
-            }
-        }
-        if (exit_code != 0) {
-            return fmt::format(
-                "task \"{}\" started, but then exited with {}", task.name, exit_code
-            );
-        }
-    }
-    return "";
 }
 
 bool is_between_crashes(const Task& task) {

@@ -26,20 +26,6 @@ struct Crash {
 /// counts if the task was expected to keep running.
 std::vector<Crash> crashes_of(const Task& task);
 
-/// Compares an allocation from before its restart with the same one now. Describes a task that has
-/// started again and then exited with an error, or returns "".
-std::string crash_since_restart(const Allocation& before, const Allocation& now);
-
-/// Returns true if all tasks have started, and one has failed. A download or a prestart task that
-/// fails before then may well succeed at its next attempt.
-bool has_failed_after_start(const Allocation& alloc);
-
-/// Compares two observations of one allocation.
-bool has_crashed_since(const Allocation& before, const Allocation& now);
-
-/// Returns the time of the last event of that task, so that only times of one node are compared.
-WallTime last_event_time(const Allocation& alloc, const std::string& task);
-
 /// Returns true if the task has exited with an error, and waits for its restart.
 bool is_between_crashes(const Task& task);
 bool ran_out_of_memory(const Task& task);

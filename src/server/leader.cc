@@ -92,7 +92,7 @@ struct Leader::Duties {
           deployments(options.deployments),
           steps(options.deployments.keep_versions),
           drainer(options.drains),
-          restarts(options.drains.interval),
+          restarts(options.drains.interval, reach),
           rollouts(options.drains.interval),
           replacements(options.drains.interval, probes),
           rebalancer(options.zones),
@@ -144,7 +144,7 @@ struct Leader::Duties {
         // Its plan and its steps are in the state, too.
         step_plans.forget(eval->id);
         if (is_restart(*eval)) {
-            restarts.changed(*eval, now);
+            restarts.changed(*eval, snapshot, now);
             return;
         }
         switch (eval->status) {
@@ -215,6 +215,9 @@ struct Leader::Duties {
             for (const state::Change& change : effects.changes) {
                 if (const auto node = state::newly_trusted_node(change)) {
                     queue.capacity_changed(*node);
+                }
+                if (change.table == state::TableId::Services) {
+                    restarts.nudge(now);
                 }
                 if (change.table == state::TableId::PeriodicLaunches) {
                     periodic.changed(change.namespace_, change.key, snapshot, now, wall);
@@ -456,6 +459,9 @@ struct Leader::Duties {
         disrupt(replacements, now, wall);
         disrupt(drainer, now, wall);
         disrupt(restarts, now, wall);
+        for (CallOpen& call : restarts.take_calls()) {
+            streams.call_open(std::move(call), at(now, wall));
+        }
         disrupt(rollouts, now, wall);
         disrupt(rebalancer, now, wall);
         plan_moves(wall);
@@ -538,13 +544,15 @@ struct Leader::Duties {
         for (CallOutput& output : streamed.call_output) {
             if (VolumeClaims::owns_call(output.call)) {
                 volumes.call_output(output);
-            } else {
+            } else if (!Restarts::owns_call(output.call)) {
                 out.call_output.push_back(std::move(output));
             }
         }
         for (CallFinished& finished : streamed.call_finished) {
             if (VolumeClaims::owns_call(finished.call)) {
                 volumes.call_finished(finished, now);
+            } else if (Restarts::owns_call(finished.call)) {
+                restarts.call_finished(finished, now);
             } else {
                 out.call_finished.push_back(std::move(finished));
             }
@@ -580,6 +588,7 @@ struct Leader::Duties {
                 [](BecameLeader&) {},
                 [](LostLeadership&) {},
                 [](WorkersChanged&) {},
+                [&](RestartWritten& e) { restarts.changed(*e.eval, snapshot, now); },
                 [&](MachineResponded& e) { probes.machine_is_reachable(e.node); },
                 [&](MachineSilent& e) {
                     if (!streams.is_connected(e.node) && probes.machine_is_silent(e.node, now)) {
@@ -774,6 +783,13 @@ Instant Leader::next_deadline() const {
 std::shared_ptr<const QueueReport> Leader::queue(const QueueQuery& query) const {
     return duties_ == nullptr ? nullptr
                               : std::make_shared<const QueueReport>(duties_->queue.report(query));
+}
+
+std::vector<std::shared_ptr<const model::Evaluation>> Leader::restarts(
+    const std::string& namespace_, const std::string& job
+) const {
+    return duties_ == nullptr ? std::vector<std::shared_ptr<const model::Evaluation>>()
+                              : duties_->restarts.in_memory(duties_->snapshot, {namespace_, job});
 }
 
 void Leader::check_invariants() const {

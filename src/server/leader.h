@@ -141,6 +141,10 @@ struct MachineResponded {
 struct MachineSilent {
     Uuid node;
 };
+/// A user has started, resumed or canceled a restart whose record the state cannot store yet.
+struct RestartWritten {
+    std::shared_ptr<const model::Evaluation> eval;
+};
 /// Only this event marks nodes down. The owner queues it behind the frames that it has received, so
 /// that the time which heartbeats spend in that queue does not count against their nodes.
 struct Tick {
@@ -166,6 +170,7 @@ using LeaderEvent = std::variant<
     WorkersChanged,
     MachineResponded,
     MachineSilent,
+    RestartWritten,
     Tick>;
 
 // ---- effects
@@ -240,6 +245,10 @@ public:
     LeaderStatus status() const;
     /// Returns the waiting jobs, or null if this server is not the leader.
     std::shared_ptr<const QueueReport> queue(const QueueQuery& query) const;
+    /// Returns the job's restarts whose records are only in memory.
+    std::vector<std::shared_ptr<const model::Evaluation>> restarts(
+        const std::string& namespace_, const std::string& job
+    ) const;
     /// Asserts the invariants that are too slow to check in production.
     void check_invariants() const;
 

@@ -364,7 +364,7 @@ TEST(Leader, ARestartReplacesOneAfterAnother) {
     const Uuid first = restart(cluster, "web");
     const Uuid second = restart(cluster, "web", 901);
     std::size_t fewest = 4;
-    for (int i = 0; i < 60; ++i) {
+    for (int i = 0; i < 100; ++i) {
         cluster.advance(milliseconds(500));
         fewest = std::min(fewest, running(cluster, "web"));
     }

@@ -54,6 +54,7 @@ constexpr std::array kLives{
     NamedLife{"rollouts", nl::sim::run_rollouts},
     NamedLife{"rebalances", nl::sim::run_rebalances},
     NamedLife{"disruptions", nl::sim::run_disruptions},
+    NamedLife{"restarts", nl::sim::run_restarts},
     NamedLife{"scaling", nl::sim::run_scaling},
     NamedLife{"regions", nl::sim::run_regions},
     NamedLife{"volumes", nl::sim::run_volumes},

@@ -30,4 +30,14 @@ inline std::uint64_t feature_level(const Snapshot& snapshot) {
     return std::max<std::uint64_t>(snapshot.cluster_meta().feature_level, 1);
 }
 
+/// Level 15: writes of quotas and admission policies may name the index that they expect.
+inline bool has_checked_quota_writes(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 15;
+}
+
+/// Level 15: the evaluation of a job restart has its record.
+inline bool has_restart_records(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 15;
+}
+
 }  // namespace nl::state

@@ -61,6 +61,9 @@ public:
     std::shared_ptr<const server::QueueReport> queue(const server::QueueQuery& query) const {
         return leader_.queue(query);
     }
+    auto restarts(const std::string& namespace_, const std::string& job) const {
+        return leader_.restarts(namespace_, job);
+    }
     /// Returns true if the leader services are running.
     bool are_active() const { return active_.has_value(); }
 

@@ -79,6 +79,17 @@ void ServerCalls::handle_cluster_call(const api::WaitServer& call, ServerReply d
             auto report = parts_.leading.duties().queue(*query);
             done({.result = report ? Result<void>() : no_leader(), .queue = report});
         });
+    } else if (const auto* restarts = std::get_if<api::AskRestarts>(&call.call)) {
+        parts_.leader_loop.must_post([this, ask = *restarts, done = std::move(done)] {
+            LeaderServices& duties = parts_.leading.duties();
+            if (ask.write) {
+                duties.handle(server::RestartWritten{ask.write});
+            }
+            done(
+                {.result = duties.are_active() ? Result<void>() : no_leader(),
+                 .restarts = duties.restarts(ask.namespace_, ask.job_id)}
+            );
+        });
     } else if (const auto* remove = std::get_if<api::RemovePeer>(&call.call)) {
         const Ticket ticket = parts_.consensus.applier().expect(reply_to_change(std::move(done)));
         parts_.consensus.replica().change_membership(ticket, raft::Remove{remove->server}, true);

@@ -2,7 +2,6 @@
 
 #include "cli/follow/failure.h"
 #include "model/allocation/event_cause.h"
-#include "model/allocation/unproven_restart.h"
 
 #include <algorithm>
 #include <array>
@@ -76,7 +75,6 @@ outcome::Task observe_task(const std::string& name, Doc task) {
             task["State"], {{"pending", State::Pending}, {"running", State::Running}}, State::Dead
         ),
         .has_failed = task["Failed"].flag(),
-        .is_paused = task["Paused"].text().ends_with("pause"),
         .restarts = task["Restarts"].integer(),
         .started_at = read_time(task["StartedAt"]),
         .last_restart = read_time(task["LastRestart"])
@@ -149,9 +147,6 @@ outcome::Allocation observe_allocation(Doc alloc) {
     };
     for (const auto& [name, task] : alloc["TaskStates"].map()) {
         out.tasks.push_back(observe_task(name, task));
-        out.has_unproven_restart |= std::ranges::any_of(Doc(task)["Events"].list(), [](Doc event) {
-            return !event["Details"][model::kUnprovenRestartDetail].is_null();
-        });
     }
     return out;
 }
@@ -171,11 +166,6 @@ outcome::HealthRule observe_health_rule(Doc group) {
     outcome::HealthRule out{
         has_checks(group) || std::ranges::any_of(group["Tasks"].list(), keeps_checks)
     };
-    for (const Doc task : group["Tasks"].list()) {
-        if (task["Lifecycle"].is_null()) {
-            out.main_tasks.push_back(task["Name"].text());
-        }
-    }
     if (const Doc update = group["Update"]; update["HealthyDeadline"].integer() > 0) {
         out.min_healthy_time = Duration{update["MinHealthyTime"].integer()};
         out.deadline = Duration{update["HealthyDeadline"].integer()};

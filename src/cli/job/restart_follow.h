@@ -1,52 +1,52 @@
 #pragma once
-// Observes a `job restart` for outcome/restart_judge.h.
+// Prints the progress and the result of a restart that the leader runs, and asks the user when it
+// pauses.
 
 #include "cli/context.h"
-#include "outcome/restart_judge.h"
+#include "cli/submit/stop_on_interrupt.h"
+#include "model/answers/overview.h"
 
-#include <functional>
-#include <set>
 #include <string>
+#include <vector>
 
 namespace nl::cli {
 
-/// Returns the IDs of the allocation's checks that count for deployments and pass. `group` is its
-/// group in the job.
-Result<std::set<std::string>> passing_checks(Api& api, Doc group, const std::string& alloc);
+/// Waits until the job's newest restart has ended. Errors: it has not succeeded.
+Result<void> await_other_restart(const Context& context, Api& api, const std::string& job);
 
-/// Returns true for the error of a proxy or a connection, after which the restart may go on.
-bool is_lost_response(const Error& error);
+class RestartFollower {
+public:
+    /// `allocs` are the job's before the restart. All arguments but `job` must outlive the object.
+    RestartFollower(const Context& context, Api& api, std::string job, Doc allocs)
+        : context_(context), api_(api), job_(std::move(job)), allocs_(allocs) {}
 
-/// Waits for such a restart as its node would have. `before` is the allocation from before it, and
-/// `checks` are those that passed then.
-Result<void> await_unanswered_restart(
-    const Context& context, Api& api, Doc group, Doc before, const std::set<std::string>& checks
-);
+    /// Returns the exit code. Meanwhile, SIGINT and SIGTERM cancel the restart.
+    Result<int> follow(model::JobRestart restart);
+    /// Prints a line of progress.
+    void say(const std::string& text) const;
 
-/// Says what the restart of the allocation is waiting for.
-std::string describe_restart_wait(Api& api, Doc group, const std::string& alloc);
+private:
+    std::string time() const;
+    std::string shown(const Uuid& id) const;
+    void head(const std::string& text) const;
+    void announce(const model::RestartOptions& options, const model::RestartStep& step) const;
+    void show(const model::JobRestart& restart);
+    std::string list_problems(const model::JobRestart& restart, std::size_t indent) const;
+    /// Asks whether a paused restart may go on, and tells the leader.
+    Result<Value> answer(const model::JobRestart& restart, const Query& query);
+    Result<int> report(const model::JobRestart& restart) const;
 
-/// Empty sets select everything.
-outcome::RestartedJob describe_restarted_job(
-    const Context& context,
-    Doc job,
-    const std::set<std::string>& groups,
-    const std::set<std::string>& tasks
-);
-
-/// Describes a check of the allocation that does not pass, or returns "". `versions` are the job's,
-/// newest first.
-std::string read_check_problem(Api& api, Doc versions, const outcome::Allocation& alloc);
-
-/// Returns false only if the servers say that they have no connection to the allocation's node.
-bool is_node_connected(Api& api, const std::string& alloc);
-
-/// Implements outcome::RestartActions::wait_for(). `say` gets each new thing that it waits for.
-Result<outcome::Outcome> poll_restart_judge(
-    const Context& context,
-    Api& api,
-    const std::function<Result<outcome::Outcome>(Duration)>& judge,
-    const std::function<void(const std::string&)>& say
-);
+    const Context& context_;
+    Api& api_;
+    std::string job_;
+    Doc allocs_;
+    /// What has been printed.
+    std::vector<model::RestartStep> steps_;
+    std::string description_;
+    std::int64_t waited_after_batch_{};
+    bool is_declined_{};
+    /// It defers the signals from before the request that starts the restart.
+    StopOnInterrupt interrupt_;
+};
 
 }  // namespace nl::cli

@@ -7,6 +7,7 @@
 #include "base/codec.h"
 #include "model/allocation/alloc_metric.h"
 #include "model/allocation/plan_annotations.h"
+#include "model/allocation/restart.h"
 #include "model/enums.h"
 #include "model/rebalance.h"
 
@@ -94,6 +95,8 @@ struct Evaluation {
     std::int64_t modify_time{};
     /// What it moves, beside bringing the job to its desired state.
     std::vector<AllocMove> moves{};
+    /// Of a job restart, from feature level 15 on. Never in JSON.
+    Box<RestartRecord> restart{};
 
     NL_FIELDS(
         Evaluation,
@@ -129,7 +132,8 @@ struct Evaluation {
         (30, modify_index),
         (31, create_time),
         (32, modify_time),
-        (33, moves)
+        (33, moves),
+        (34, restart)
     )
 };
 

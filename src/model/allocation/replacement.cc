@@ -1,5 +1,7 @@
 #include "model/allocation/replacement.h"
 
+#include "model/allocation/restart.h"
+
 #include <array>
 
 namespace nl::model {
@@ -17,6 +19,18 @@ std::span<const std::string_view> value_names(ReplacementOrder) {
 
 std::span<const std::string_view> value_names(ReplacementResult) {
     static constexpr auto kNames = std::to_array<std::string_view>({"open", "succeeded", "failed"});
+    return kNames;
+}
+
+std::span<const std::string_view> value_names(RestartMethod) {
+    static constexpr auto kNames =
+        std::to_array<std::string_view>({"rolling", "in-place", "reschedule"});
+    return kNames;
+}
+
+std::span<const std::string_view> value_names(RestartStage) {
+    static constexpr auto kNames =
+        std::to_array<std::string_view>({"stopping", "started", "done", "failed", "ignored"});
     return kNames;
 }
 

@@ -4,6 +4,7 @@
 // Unix epoch, or 0 if unset.
 
 #include "base/codec.h"
+#include "model/allocation/restart.h"
 #include "model/answers/verdict.h"
 #include "model/enums.h"
 #include "model/job/job_records.h"
@@ -279,17 +280,17 @@ struct PublishedPorts {
     NL_FIELDS(PublishedPorts, (1, http), (2, https))
 };
 
-/// The progress of a job's latest rolling restart.
+/// The progress of a job's restart.
 struct JobRestart {
     Uuid eval_id{};
-    /// The rolling restart's status: pending, complete or canceled.
+    /// pending, complete, failed or canceled.
     std::string status{};
     std::string status_description{};
-    /// The number of allocations at the start of the restart, and the number not yet marked for
-    /// replacement.
+    /// The number of allocations that it has selected, and of those whose turn has not come yet.
     std::int64_t total{};
     std::int64_t left{};
     std::int64_t begin_time{};
+    RestartRecord record{};
 
     NL_FIELDS(
         JobRestart,
@@ -298,7 +299,8 @@ struct JobRestart {
         (3, status_description),
         (4, total),
         (5, left),
-        (6, begin_time)
+        (6, begin_time),
+        (7, record)
     )
 };
 

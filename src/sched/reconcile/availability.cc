@@ -68,6 +68,13 @@ bool is_available_alloc(
     if (awaits_deployment_health(snapshot, alloc)) {
         return false;
     }
+    // A restart judges its successor by the update block, which may take less time than the node.
+    const auto previous = snapshot.alloc(alloc.details().previous_allocation);
+    const auto* replaced = previous ? previous->details().replacement.get() : nullptr;
+    if (replaced != nullptr && replaced->owner == model::ReplacementOwner::Restart &&
+        replaced->result == model::ReplacementResult::Succeeded && !takes_turns) {
+        return true;
+    }
     Duration ripe = group.migrate ? group.migrate->min_healthy_time : Duration{};
     if (takes_turns || (group.migrate && model::type_of(alloc.job(), group) == "service")) {
         ripe = kHealthReportTimeout;

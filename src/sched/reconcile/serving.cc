@@ -20,19 +20,6 @@ bool must_pass_all_checks(const model::Service* service) {
     });
 }
 
-std::vector<const model::Service*> service_blocks_of(const model::TaskGroup& group) {
-    std::vector<const model::Service*> out;
-    for (const model::Service& service : group.services) {
-        out.push_back(&service);
-    }
-    for (const model::Task& task : group.tasks) {
-        for (const model::Service& service : task.services) {
-            out.push_back(&service);
-        }
-    }
-    return out;
-}
-
 /// A standby fails the checks that updates ignore. A registration does not say which has failed,
 /// but the tasks name those that keep failing.
 bool fails_only_ignored_checks(const model::Service& service, const state::AllocView& alloc) {
@@ -62,14 +49,27 @@ bool fails_only_ignored_checks(const model::Service& service, const state::Alloc
     return is_explained;
 }
 
+}  // namespace
+
+std::vector<const model::Service*> service_blocks_of(const model::TaskGroup& group) {
+    std::vector<const model::Service*> out;
+    for (const model::Service& service : group.services) {
+        out.push_back(&service);
+    }
+    for (const model::Task& task : group.tasks) {
+        for (const model::Service& service : task.services) {
+            out.push_back(&service);
+        }
+    }
+    return out;
+}
+
 bool do_checks_count(const model::TaskGroup& group) {
     const auto ignores_checks = [](const auto& rule) {
         return rule && !rule->health_check.empty() && rule->health_check != "checks";
     };
     return !ignores_checks(group.update) && !ignores_checks(group.migrate);
 }
-
-}  // namespace
 
 RequiredChecks required_checks_of(const state::Snapshot& snapshot, const state::AllocView& alloc) {
     RequiredChecks out = RequiredChecks::Pass;

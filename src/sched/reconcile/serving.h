@@ -7,6 +7,7 @@
 #include "state/snapshot.h"
 
 #include <optional>
+#include <vector>
 
 namespace nl::sched {
 
@@ -18,6 +19,12 @@ enum class Serving : unsigned char {
     /// A check keeps failing, or no main task runs. Stopping it costs nothing.
     Down
 };
+
+/// Returns the services of the group and of its tasks.
+std::vector<const model::Service*> service_blocks_of(const model::TaskGroup& group);
+
+/// Returns false if the group's health depends only on its tasks.
+bool do_checks_count(const model::TaskGroup& group);
 
 /// What is known of the checks that updates do not ignore.
 enum class RequiredChecks : unsigned char {

@@ -320,6 +320,7 @@ public:
     std::shared_ptr<const QueueReport> queue(const QueueQuery& query) const {
         return leader_.queue(query);
     }
+    auto restarts(const std::string& job) const { return leader_.restarts("default", job); }
     /// What becomes of an allocation; by default it runs for ever and is healthy.
     std::function<FakeFate(const model::Allocation&, const model::Job&)> fate;
     /// Looks at every state there is.

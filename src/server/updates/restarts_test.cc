@@ -1,5 +1,5 @@
 // Runs `job restart -rolling` on every combination of up to three instances, with the leader, the
-// state and the scheduler. outcome/restart_sequence_test.cc does the same for the other modes.
+// state and the scheduler. sim/lives/job_restarts.cc covers all forms, with real nodes.
 
 #include "server/updates/restarts.h"
 
@@ -84,8 +84,7 @@ public:
                 EXPECT_LE(silent_seconds, 5) << "a pause does not say what it waits for";
                 return *now.eval(eval.id);
             }
-            silent_seconds +=
-                describe_restart_wait(now, *now.eval(eval.id), cluster.wall).empty() ? 1 : 0;
+            silent_seconds += now.eval(eval.id)->status_description.starts_with("Waiting") ? 0 : 1;
         }
         const state::Snapshot last = cluster.snapshot();
         std::string allocs;
@@ -100,8 +99,8 @@ public:
                 !alloc.details().next_allocation.is_nil()
             );
         }
-        ADD_FAILURE() << "restart " << restarts_ << " does not end: "
-                      << describe_restart_wait(last, *last.eval(eval.id), cluster.wall) << allocs;
+        ADD_FAILURE() << "restart " << restarts_
+                      << " does not end: " << last.eval(eval.id)->status_description << allocs;
         return eval;
     }
 

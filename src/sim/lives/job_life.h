@@ -133,6 +133,13 @@ LifeOutcome run_rebalances(std::uint64_t seed, const LifeFaults& faults);
 /// missing. At the end all run with the last value.
 LifeOutcome run_disruptions(std::uint64_t seed, const LifeFaults& faults);
 
+/// Whole nodes under a service or system job that is restarted in every form, at first with a file
+/// that crashes its processes late. However often that is repeated, one batch of a service breaks
+/// at most, and no group with several instances is emptied. With a good file, a restart repairs
+/// everything. Among drains, deployments and faults, every restart ends, and one that succeeds has
+/// left out no allocation.
+LifeOutcome run_restarts(std::uint64_t seed, const LifeFaults& faults);
+
 /// A service that the autoscaler scales by processor time or by a queue, from none to many and
 /// back, and that is updated meanwhile. Its count stays within the policy's bounds and rests for
 /// the cooldown after each change, whoever leads; nothing is done by measurements that are old or

@@ -284,6 +284,14 @@ TEST(JobLife, WhatTakesInstancesAwayTakesTurns) {
     ASSERT_EQ(violation_in(run_disruptions, losses, 100), "");
 }
 
+TEST(JobLife, EveryFormOfRestartKeepsTheRules) {
+    const LifeOutcome out = all(run_restarts, {}, 20);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.failed, 60U) << "restarts that a bad file has stopped";
+    const LifeFaults losses{.leader_loss = true, .lost_commands = true, .node_loss = true};
+    ASSERT_EQ(violation_in(run_restarts, losses, 100), "");
+}
+
 TEST(JobLife, ServicesAreFoundOnEveryNode) {
     const LifeOutcome out = all(run_names, {}, 60);
     ASSERT_EQ(out.violation, "");

@@ -127,6 +127,10 @@ void Applying::ensure_node_pool(std::string_view name) {
 void Applying::put_eval(model::Evaluation eval) {
     const Slot known = tables_.evals.slot_of<EvalById>({eval.id});
     const model::Evaluation* old = known == kNoSlot ? nullptr : tables_.evals.at(known);
+    if (old != nullptr && old->restart && model::is_terminal(old->status)) {
+        // The leader's next step was under way when a user canceled the restart.
+        return;
+    }
     stamp(eval, old);
     if (old != nullptr) {
         eval.create_time = old->create_time;

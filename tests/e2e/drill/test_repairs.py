@@ -275,7 +275,7 @@ def restart_through_a_proxy(service):
     service.group = {"Count": 2}
     service.start()
     service.write_file("slow")
-    fault = Fault("PUT /v1/client/allocation/*/restart", 1, "timeout")
+    fault = Fault("GET /v1/job/*/restart", 2, "timeout")
     with FaultyProxy(service.agent.addresses()["http"], fault) as proxy, ThreadPoolExecutor() as pool:
         service.url, serving = proxy.url, []
         restart = pool.submit(service.run, service.restart(), 2 * REPAIRED_WITHIN)

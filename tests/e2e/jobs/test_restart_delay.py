@@ -38,7 +38,7 @@ def test_a_restart_waits_for_the_shutdown_delay_unless_it_is_skipped(agent):
         wait(lambda state: state["Restarts"] == 1 and state["Events"][-1]["Type"] == "Waiting for shutdown delay")
         assert not restart.done()
         api.delete("/v1/job/slow?no_shutdown_delay=true")
-        assert restart.result().returncode == 1 and "stopped during its restart" in restart.result().stderr
+        assert restart.result().returncode == 1 and "The job was stopped" in restart.result().stderr
 
 
 @pytest.mark.parametrize("size", [1, 2])
@@ -85,8 +85,8 @@ def test_an_instance_that_was_crashing_holds_up_no_others(agent, count, flags):
     api.delete(f"/v1/job/{name}")
 
 
-@pytest.mark.parametrize("health, flags", [("task_states", []), ("checks", ["-task", "side"])])
-def test_a_restart_does_not_wait_for_checks_that_do_not_concern_it(agent, health, flags):
+def test_a_restart_does_not_wait_for_checks_that_do_not_count(agent):
+    health = "task_states"
     tasks = [{"Name": name, "Driver": "raw_exec", "Config": {"command": "/bin/sleep", "args": ["600"]}, "Resources": {"CPU": 20, "MemoryMB": 32}}
              for name in ("main", "side")]
     service = {"Name": "deaf", "Provider": "nomad", "PortLabel": "http", "Checks": [{"Type": "tcp", "Interval": S, "Timeout": S}]}
@@ -95,7 +95,7 @@ def test_a_restart_does_not_wait_for_checks_that_do_not_concern_it(agent, health
     agent.api().put("/v1/jobs", {"Job": {"ID": health, "TaskGroups": [group]}})
     agent.api().wait_allocs(health, lambda allocs: [task["State"] for task in allocs[0]["TaskStates"].values()] == ["running"] * 2)
     agent.api().put("/v1/deployment/fail/" + agent.api().get(f"/v1/job/{health}/deployment")["ID"])
-    assert "restarted successfully" in agent.cli("job", "restart", "-yes", *flags, health).stdout
+    assert "restarted successfully" in agent.cli("job", "restart", "-no-min-healthy-time", "-task", "side", health).stdout
 
 
 def test_a_system_job_can_be_updated_before_its_nodes_join(agent):

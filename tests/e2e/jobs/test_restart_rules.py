@@ -1,11 +1,15 @@
-"""`job restart` never makes a service worse, with a real agent. The unit tests of `outcome` and `server` try every combination."""
+"""`job restart` never makes a service worse, with a real agent. The simulator and the unit tests of `server` try every combination."""
 import json
+import os
+import pty
+import signal
+import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from commands.test_import import manager
-from harness import Cluster, until
+from harness import BINARY, Cluster, until
 from private_network import long_test
 
 S = 1_000_000_000
@@ -98,9 +102,51 @@ def test_a_restart_that_breaks_one_group_spares_the_others_even_with_yes(agent, 
     service.configure("bad")
     done = service.restart("-yes")
     assert (done.returncode, service.serving()) == (1, 1), done.stdout + done.stderr
-    assert "run this command again" in done.stderr
-    service.restart("-yes")
+    done = service.restart("-yes")
+    assert (done.returncode, service.serving()) == (1, 1) and "job restart -group other groups" in done.stderr, done.stdout + done.stderr
+    service.restart("-group", "other")
     assert service.serving() == 0
+
+
+def start_restart(agent, *arguments, **streams):
+    return subprocess.Popen([BINARY, "job", "restart", *arguments], env=os.environ | {"NOMAD_ADDR": "http://" + agent.addresses()["http"]},
+                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **streams)
+
+
+def test_a_question_pauses_the_restart_and_ctrl_c_cancels_it(agent, tmp_path):
+    service = Service(agent, tmp_path, "asked", 3)
+    keyboard, terminal = pty.openpty()
+    # A test runner in the background ignores the signal, and its children would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+
+    def pause_after(batches):
+        service.api.wait("the pause", "/v1/job/asked/restart", lambda found: found["Record"]["Paused"] and len(found["Record"]["Steps"]) == batches)
+
+    with open(keyboard, "w", buffering=1) as keys, open(terminal) as stdin, start_restart(agent, "-batch-wait=ask", "asked", stdin=stdin) as command:
+        service.api.wait("the restart", "/v1/job/asked/evaluations", lambda found: any(one["TriggeredBy"] == "job-restart" for one in found))
+        pause_after(1)
+        keys.write("y\n")
+        pause_after(2)
+        command.send_signal(signal.SIGINT)
+        output = command.communicate()[0]
+    assert command.returncode == -signal.SIGINT and "Proceed with the next batch?" in output, output
+    assert service.api.get("/v1/job/asked/restart")["Status"] == "canceled"
+    assert (tmp_path / "trace").read_text().split()[3:] == ["down", "up"] * 2
+
+
+def test_a_restart_survives_a_change_of_leader(tmp_path):
+    with Cluster() as cluster:
+        servers = cluster.start_servers(3)
+        (node,) = cluster.start_clients(1)
+        node.api().wait_leader()
+        service = Service(node, tmp_path, "failover", 3)
+        with start_restart(node, "failover", stdin=subprocess.DEVNULL) as command:
+            until("the second instance's stop", lambda: (tmp_path / "trace").read_text().count("down") == 2)
+            leader = service.api.get("/v1/status/leader")
+            next(one for one in servers if one.addresses()["rpc"] == leader).kill()
+            output = command.communicate()[0]
+        assert command.returncode == 0, output
+        assert (tmp_path / "trace").read_text().split()[3:] == ["down", "up"] * 3
 
 
 def test_a_system_restart_ends_at_the_deadline_of_a_replacement_that_hangs(agent, tmp_path):
@@ -114,7 +160,7 @@ def test_a_system_restart_ends_at_the_deadline_of_a_replacement_that_hangs(agent
     assert agent.cli("job", "restart", "-rolling", "daemon", check=False).returncode == 1
 
 
-def test_a_flag_skips_the_wait_after_the_first_batch(agent, tmp_path):
+def test_a_flag_skips_the_wait_after_each_batch(agent, tmp_path):
     service = Service(agent, tmp_path, "hurried", 2)
     # The command would outlast the harness's timeout if it waited this long.
     service.job["TaskGroups"][0].update(Update={"MaxParallel": 0, "MinHealthyTime": 280 * S}, Migrate={"MinHealthyTime": 280 * S})
