@@ -17,6 +17,7 @@
 #include "server/runs/run_triggers.h"
 #include "server/runs/step_plans.h"
 #include "server/runs/steps.h"
+#include "server/updates/image_fetches.h"
 #include "server/updates/rebalancer.h"
 #include "server/updates/replacements.h"
 #include "server/updates/restarts.h"
@@ -110,6 +111,7 @@ struct Leader::Duties {
         }
         deployments.rebuild(snapshot, now);
         approvals.rebuild(snapshot, now);
+        images.rebuild(snapshot, now);
         steps.rebuild(snapshot);
         drainer.rebuild(snapshot, now);
         rollouts.rebuild(snapshot, now);
@@ -322,6 +324,9 @@ struct Leader::Duties {
             }
             return;
         }
+        if (done.plan) {
+            images.hold_back(*done.plan, snapshot, now);
+        }
         delivery.done(std::move(done), now);
     }
 
@@ -443,6 +448,13 @@ struct Leader::Duties {
         for (auto& command : approvals.tick(snapshot, now, wall, rng)) {
             propose(std::move(command));
         }
+        ImageFetches::Output fetches = images.tick(snapshot, now, wall, rng);
+        for (state::Command& command : fetches.propose) {
+            propose(std::move(command));
+        }
+        for (CallOpen& call : fetches.calls) {
+            streams.call_open(std::move(call), at(now, wall));
+        }
         for (StepsCommand& command : steps.tick(snapshot, now, wall, rng)) {
             if (auto* changes = std::get_if<state::commands::RunSteps>(&command)) {
                 if (!step_plans.take(*changes, snapshot, broker, now, wall)) {
@@ -544,6 +556,8 @@ struct Leader::Duties {
         for (CallOutput& output : streamed.call_output) {
             if (VolumeClaims::owns_call(output.call)) {
                 volumes.call_output(output);
+            } else if (ImageFetches::owns_call(output.call)) {
+                images.call_output(output);
             } else if (!Restarts::owns_call(output.call)) {
                 out.call_output.push_back(std::move(output));
             }
@@ -551,6 +565,8 @@ struct Leader::Duties {
         for (CallFinished& finished : streamed.call_finished) {
             if (VolumeClaims::owns_call(finished.call)) {
                 volumes.call_finished(finished, now);
+            } else if (ImageFetches::owns_call(finished.call)) {
+                images.call_finished(finished, now);
             } else if (Restarts::owns_call(finished.call)) {
                 restarts.call_finished(finished, now);
             } else {
@@ -646,6 +662,7 @@ struct Leader::Duties {
              connection_events.next_deadline(),
              deployments.next_deadline(),
              approvals.next_deadline(),
+             images.next_deadline(),
              steps.next_deadline(),
              disruptions.next_deadline(),
              drainer.next_deadline(),
@@ -679,6 +696,7 @@ struct Leader::Duties {
     NodeStreams streams;
     Deployments deployments;
     Approvals approvals;
+    ImageFetches images{options.deployments.keep_versions};
     Steps steps;
     Disruptions disruptions;
     Drainer drainer;
