@@ -78,7 +78,7 @@ constexpr DescribedBody kDescribedBodies[] = {
     {"/v1/job/{id}/dispatch/payload", "?bytes"},
     {"/v1/job/{id}/evaluate", "?{JobID:string EvalOptions:{ForceReschedule:boolean}}"},
     {"/v1/job/{id}/periodic/force", "?{PolicyOverride:boolean}"},
-    {"/v1/job/{id}/plan", "{Job Diff:boolean PolicyOverride:boolean}"},
+    {"/v1/job/{id}/plan", "{Job Diff:boolean PolicyOverride:boolean Resume:boolean}"},
     {"/v1/job/{id}/restart", kNoBody},
     {"/v1/job/{id}/revert",
      "{JobID:string JobVersion:integer EnforcePriorVersion:integer PolicyOverride:boolean "

@@ -4,6 +4,7 @@
 #include "api/consul/consul.h"
 #include "api/handling/body.h"
 #include "api/handling/contained.h"
+#include "api/handling/params.h"
 #include "api/regions/elsewhere.h"
 #include "api/route_list.h"
 #include "api/status.h"
@@ -224,6 +225,23 @@ Found find_route(std::string_view method, std::string_view path) {
 
 namespace {
 
+/// As find_route, but "/v1/job/shop%2Flogs" reads the job "shop/logs" if there is one. Nomad does
+/// not reserve the ends of our own routes, so a job's ID may have one.
+Found find_route_or_job(const Request& request, const Context& context) {
+    constexpr std::string_view kJob = "/v1/job/";
+    Found found = find_route(request.method, request.path);
+    const bool may_name_job = request.method == "GET" && found.route != nullptr &&
+                              !found.route->reserves_end && request.path.starts_with(kJob) &&
+                              request.raw_path.starts_with(kJob) &&
+                              request.raw_path.find('/', kJob.size()) == std::string::npos;
+    if (may_name_job && context.state &&
+        context.state.job(namespace_of(request), request.path.substr(kJob.size())) != nullptr) {
+        found = find_route("GET", "/v1/job/ID");
+        found.values = {{request.path.substr(kJob.size())}};
+    }
+    return found;
+}
+
 Outcome dispatch(const Request& request, const Context& context) {
     fault_point("request", request.path);
     const auto pretty = request.param("pretty");
@@ -242,7 +260,7 @@ Outcome dispatch(const Request& request, const Context& context) {
     if (lacks_slash(request.path)) {
         return with_slash(request);
     }
-    const Found found = find_route(request.method, request.path);
+    const Found found = find_route_or_job(request, context);
     if (found.route == nullptr) {
         return finished(
             found.wrong_method ? wrong_method(request.path)

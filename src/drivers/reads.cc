@@ -540,12 +540,19 @@ Result<void> Reads::follow_file(Call& call) {
         root + "/" +
         r.path.substr(0, r.path.rfind('/') == std::string::npos ? 0 : r.path.rfind('/'));
     Sleeper sleeper(folder, call.wake.get());
+    // A file may be truncated and grow again between two reads, so each repeats the last bytes.
+    constexpr std::size_t kOverlapBytes = 4096;
+    Bytes sent;
     while (!call.cancelled) {
-        Bytes chunk(kChunkBytes, '\0');
-        const ssize_t n = pread(fd.get(), chunk.data(), chunk.size(), at);
-        if (n > 0) {
-            chunk.resize(static_cast<std::size_t>(n));
-            at += n;
+        Bytes chunk(sent.size() + kChunkBytes, '\0');
+        const ssize_t n = pread(fd.get(), chunk.data(), chunk.size(), at - std::ssize(sent));
+        chunk.resize(static_cast<std::size_t>(std::max<ssize_t>(n, 0)));
+        const bool is_rewritten = n >= 0 && !chunk.starts_with(sent);
+        if (!is_rewritten && chunk.size() > sent.size()) {
+            const std::size_t repeated = sent.size();
+            sent = chunk.substr(chunk.size() - std::min(chunk.size(), kOverlapBytes));
+            chunk.erase(0, repeated);
+            at += std::ssize(chunk);
             if (!send_frame(
                     call, {.data = std::move(chunk), .file = r.path, .offset = at, .file_event = {}}
                 )) {
@@ -559,8 +566,9 @@ Result<void> Reads::follow_file(Call& call) {
             );
             return {};
         }
-        if (info.st_size < at) {
+        if (is_rewritten || info.st_size < at) {
             at = 0;
+            sent.clear();
             if (!send_frame(
                     call, {.data = {}, .file = r.path, .offset = 0, .file_event = "file truncated"}
                 )) {

@@ -2,6 +2,8 @@
 
 #include <re2/re2.h>
 
+#include <memory>
+
 namespace nl::expr {
 namespace {
 
@@ -63,6 +65,15 @@ std::string pattern_error(std::string_view pattern) {
         out += ": `" + shown + "`";
     }
     return out;
+}
+
+std::function<bool(std::string_view)> pattern_matcher(std::string_view pattern) {
+    const auto re = std::make_shared<const re2::RE2>(
+        re2::StringPiece(pattern.data(), pattern.size()), re2::RE2::Quiet
+    );
+    return [re](std::string_view text) {
+        return re2::RE2::PartialMatch(re2::StringPiece(text.data(), text.size()), *re);
+    };
 }
 
 }  // namespace nl::expr

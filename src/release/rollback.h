@@ -1,6 +1,8 @@
 #pragma once
 // Chooses the version to which `rollback` returns.
 
+#include "base/value.h"
+
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -26,6 +28,12 @@ struct RollbackPlan {
     /// In that case, the healthy release before that version, if there is one.
     std::optional<std::int64_t> further_back{};
 };
+
+/// Scaling, stopping and reverting also create versions. They are equal in this form.
+Value::Map release_content(const Value::Map& version);
+
+/// `versions` are jobs in the API's form.
+std::vector<VersionFacts> describe_versions(const Value::List& versions);
 
 /// `versions` starts with the current one.
 RollbackPlan plan_rollback(const std::vector<VersionFacts>& versions);

@@ -24,12 +24,18 @@ std::string problems_text(const std::vector<std::string>& problems) {
 }
 
 Response changed_since(std::string_view noun, Index known, Index stands) {
-    return coded_response(
+    Response out = coded_response(
         409,
-        fmt::format(
-            "the {} was changed since it was read: its index is {}, not {}", noun, stands, known
-        )
+        known == Index(0) ? fmt::format("the {} already exists", noun)
+                          : fmt::format(
+                                "the {} was changed since it was read: its index is {}, not {}",
+                                noun,
+                                stands,
+                                known
+                            )
     );
+    out.headers.push_back({"X-Nomad-Index", fmt::format("{}", stands)});
+    return out;
 }
 
 Response invalid_response(std::string_view noun, const std::vector<std::string>& problems) {

@@ -1,5 +1,6 @@
 // Routes for auth methods and binding rules, which configure logins (api/access/acl_login.cc).
 #include "api/access/acl.h"
+#include "api/access/checked_write.h"
 #include "api/handling/body.h"
 #include "api/handling/named.h"
 #include "api/handling/reading.h"
@@ -240,20 +241,30 @@ Outcome put_method(const Request& request, const PathValues& path, const Context
     );
     const std::string name = row.name;
     commands::AclAuthMethodUpsert command{{std::move(row)}};
-    return propose(command, context, [name](const Context& c, const Applied& applied) -> Outcome {
+    const auto answer = [name](const Context& c, const Applied& applied) -> Outcome {
         const auto* stored = c.state.acl_auth_method(name);
         const model::ACLAuthMethod seen =
             stored != nullptr ? redact_method(*stored) : model::ACLAuthMethod{};
         return row_response(stored != nullptr ? &seen : nullptr, applied.index);
-    });
+    };
+    return propose_checked("auth method", std::move(command), old, request, context, answer);
 }
 
 Outcome remove_method(const Request&, const PathValues& path, const Context& context) {
     if (context.state.acl_auth_method(path[0]) == nullptr) {
         return coded_response(500, "ACL auth method not found");
     }
-    commands::AclAuthMethodDelete command{{path[0]}};
-    return propose(command, context, answer_index);
+    // A later method of this name, perhaps of another provider, must not inherit the rules.
+    commands::AclBindingRuleDelete own_rules;
+    for (const model::ACLBindingRule& row : context.state.acl_binding_rules()) {
+        if (row.auth_method == path[0]) {
+            own_rules.names.push_back(row.id);
+        }
+    }
+    const auto remove = [name = path[0]](const Context& now, const Applied&) {
+        return propose(commands::AclAuthMethodDelete{{name}}, now, answer_index);
+    };
+    return own_rules.names.empty() ? remove(context, {}) : propose(own_rules, context, remove);
 }
 
 // ---- binding rules
@@ -378,14 +389,14 @@ constexpr Route kAclMethodRoutes[] = {
     {{kGet, "/v1/acl/auth-methods", Where::Server, "anon", ""},
      "List auth methods.",
      with_acls<reads<methods>>},
-    {{kPut, "/v1/acl/auth-method", Where::Leader, "management", ""},
+    {{kPut, "/v1/acl/auth-method", Where::Leader, "management", "cas"},
      "Write an auth method.",
      with_acls<put_method>,
      {.global = Global::Always}},
     {{kGet, "/v1/acl/auth-method/{name}", Where::Server, "management", ""},
      "Read an auth method.",
      with_acls<reads<method>>},
-    {{kPut, "/v1/acl/auth-method/{name}", Where::Leader, "management", ""},
+    {{kPut, "/v1/acl/auth-method/{name}", Where::Leader, "management", "cas"},
      "Write an auth method.",
      with_acls<put_method>,
      {.global = Global::Always}},

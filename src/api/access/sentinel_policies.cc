@@ -1,6 +1,7 @@
 // Routes of admission policies. Nomad has them in its Enterprise edition; the paths, objects and
 // access rules are those of its documentation and client.
 #include "api/access/acl.h"
+#include "api/access/checked_write.h"
 #include "api/handling/body.h"
 #include "api/handling/named.h"
 #include "api/handling/reading.h"
@@ -8,6 +9,7 @@
 #include "api/route_list.h"
 #include "policy/admission.h"
 #include "state/commands/sentinel.h"
+#include "state/features.h"
 #include "state/queries/sentinel.h"
 #include "wire/json.h"
 
@@ -83,8 +85,16 @@ Outcome put_sentinel(const Request& request, const PathValues& path, const Conte
     }
     row.hash =
         content_hash({row.name, row.description, row.scope, row.enforcement_level, row.policy});
-    state::commands::SentinelPolicyUpsert command{{std::move(row)}};
-    return propose(command, context, answer_index);
+    const model::SentinelPolicy* old = state::sentinel_policy(context.state, row.name);
+    return propose_checked(
+        "admission policy",
+        state::commands::SentinelPolicyUpsert{{std::move(row)}},
+        old,
+        request,
+        context,
+        answer_index,
+        state::has_checked_quota_writes(context.state)
+    );
 }
 
 Outcome remove_sentinel(const Request&, const PathValues& path, const Context& context) {
@@ -104,7 +114,7 @@ constexpr Route kSentinelRoutes[] = {
      "Read an admission policy.",
      reads<get_sentinel>,
      {.answer = "SentinelPolicy"}},
-    {{kPut, "/v1/sentinel/policy/{name}", Where::Leader, "sentinel:sentinel-submit", ""},
+    {{kPut, "/v1/sentinel/policy/{name}", Where::Leader, "sentinel:sentinel-submit", "cas"},
      "Write an admission policy.",
      put_sentinel,
      {.body = "SentinelPolicy", .global = Global::Always}},

@@ -1,5 +1,6 @@
 // Routes of namespaces and node pools.
 #include "api/access/acl.h"
+#include "api/access/checked_write.h"
 #include "api/handling/body.h"
 #include "api/handling/named.h"
 #include "api/handling/reading.h"
@@ -89,8 +90,9 @@ Outcome put_namespace(const Request& request, const PathValues& path, const Cont
         );
     }
     row.hash = namespace_hash(row);
-    commands::NamespaceUpsert command{{std::move(row)}};
-    return propose(command, context, answer_index);
+    return propose_checked(
+        "namespace", commands::NamespaceUpsert{{std::move(row)}}, old, request, context
+    );
 }
 
 /// What keeps a namespace from being deleted, in Nomad's words.
@@ -217,8 +219,10 @@ Outcome put_pool(const Request& request, const PathValues& path, const Context& 
         );
     }
     row.hash = pool_hash(row);
-    commands::NodePoolUpsert command{{std::move(row)}};
-    return propose(command, context, answer_index);
+    const model::NodePool* old = context.state.node_pool(row.name);
+    return propose_checked(
+        "node pool", commands::NodePoolUpsert{{std::move(row)}}, old, request, context
+    );
 }
 
 Outcome remove_pool(const Request&, const PathValues& path, const Context& context) {
@@ -314,7 +318,7 @@ constexpr Route kNamespacesRoutes[] = {
      "List namespaces.",
      reads<list_namespaces>,
      {.answer = "[]Namespace", .timer = "namespace.list_namespace"}},
-    {{kPut, "/v1/namespace", Where::Leader, "management", ""},
+    {{kPut, "/v1/namespace", Where::Leader, "management", "cas"},
      "Write a namespace.",
      put_namespace,
      {.body = "Namespace", .timer = "namespace.upsert_namespaces", .global = Global::Always}},
@@ -322,7 +326,7 @@ constexpr Route kNamespacesRoutes[] = {
      "Read a namespace.",
      reads<get_namespace>,
      {.answer = "Namespace", .timer = "namespace.get_namespace"}},
-    {{kPut, "/v1/namespace/{name}", Where::Leader, "management", ""},
+    {{kPut, "/v1/namespace/{name}", Where::Leader, "management", "cas"},
      "Write a namespace.",
      put_namespace,
      {.body = "Namespace", .timer = "namespace.upsert_namespaces", .global = Global::Always}},
@@ -335,7 +339,7 @@ constexpr Route kNamespacesRoutes[] = {
      "List node pools.",
      reads<list_pools>,
      {.answer = "[]NodePool", .timer = "node_pool.list"}},
-    {{kPut, "/v1/node/pools", Where::Leader, "some-pool:write", ""},
+    {{kPut, "/v1/node/pools", Where::Leader, "some-pool:write", "cas"},
      "Write a node pool.",
      put_pool,
      {.body = "NodePool", .timer = "node_pool.upsert_node_pools", .global = Global::Always}},
@@ -351,7 +355,7 @@ constexpr Route kNamespacesRoutes[] = {
      "Read a node pool.",
      reads<get_pool>,
      {.answer = "NodePool", .timer = "node_pool.get_node_pool"}},
-    {{kPut, "/v1/node/pool/{name*}", Where::Leader, "pool:write", ""},
+    {{kPut, "/v1/node/pool/{name*}", Where::Leader, "pool:write", "cas"},
      "Write a node pool.",
      put_pool,
      {.body = "NodePool", .timer = "node_pool.upsert_node_pools", .global = Global::Always}},

@@ -3,6 +3,7 @@
 #include "state/queries/quotas.h"
 
 #include "api/access/acl.h"
+#include "api/access/checked_write.h"
 #include "api/handling/body.h"
 #include "api/handling/named.h"
 #include "api/handling/reading.h"
@@ -12,6 +13,7 @@
 #include "base/check.h"
 #include "sched/feasible/quota_use.h"
 #include "state/commands/quota.h"
+#include "state/features.h"
 #include "state/queries/quota_storage.h"
 #include "wire/json.h"
 
@@ -240,8 +242,16 @@ Outcome put_quota(const Request& request, const PathValues& path, const Context&
         limit.hash = {};
         limit.hash = content_hash({encode(limit)});
     }
-    state::commands::QuotaUpsert command{{std::move(row)}};
-    return propose(command, context, answer_index);
+    const model::QuotaSpec* old = state::quota(context.state, row.name);
+    return propose_checked(
+        "quota",
+        state::commands::QuotaUpsert{{std::move(row)}},
+        old,
+        request,
+        context,
+        answer_index,
+        state::has_checked_quota_writes(context.state)
+    );
 }
 
 Outcome remove_quota(const Request&, const PathValues& path, const Context& context) {
@@ -255,12 +265,12 @@ constexpr Route kQuotaRoutes[] = {
     },
     {{kGet, "/v1/quota/usage/{name}", Where::Server, "quota:read", ""}, "Read a quota's usage.", get_usage
     },
-    {{kPut, "/v1/quota", Where::Leader, "quota:write", ""},
+    {{kPut, "/v1/quota", Where::Leader, "quota:write", "cas"},
      "Write a quota.",
      put_quota,
      {.global = Global::Always}},
     {{kGet, "/v1/quota/{name}", Where::Server, "quota:read", ""}, "Read a quota.", reads<get_quota>},
-    {{kPut, "/v1/quota/{name}", Where::Leader, "quota:write", ""},
+    {{kPut, "/v1/quota/{name}", Where::Leader, "quota:write", "cas"},
      "Write a quota.",
      put_quota,
      {.global = Global::Always}},

@@ -7,6 +7,7 @@
 #include "api/jobs/access_logs.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "expr/pattern_adapter.h"
 #include "model/log_position.h"
 #include "model/runs/submitter.h"
 #include "protocol/node_calls.h"
@@ -37,6 +38,8 @@ constexpr Duration kJobLogsHeartbeat = seconds(10);
 /// How long a followed stream is opened again after it has failed, as when its node's agent
 /// restarts.
 constexpr Duration kJobLogsResumeFor = minutes(5);
+/// A search treats a longer line as several.
+constexpr std::size_t kSearchedLineBytesMax = 65'536;
 
 struct JobLogsQuery {
     std::string namespace_;
@@ -53,6 +56,8 @@ struct JobLogsQuery {
     WallTime since{};
     std::optional<std::int64_t> tail_lines;
     bool timestamps = false;
+    /// If set, only the lines that it accepts are sent.
+    std::function<bool(std::string_view)> matches{};
 };
 
 /// One stream of one task.
@@ -71,6 +76,8 @@ struct TaskOutput {
     bool is_later{};
     /// Its node has reported the allocation's end, so it is back, and another failure would last.
     bool is_last_attempt{};
+    /// The start of a line that a search has not seen the end of.
+    std::string unfinished{};
 
     auto key() const { return std::tie(alloc, task, type); }
 };
@@ -176,10 +183,11 @@ public:
             log_nodes_pending_ -= log_nodes_pending_ > 0 ? 1 : 0;
         } else if (ended != nullptr) {
             --open_;
+            step.bytes = matching_lines(ended->call, "", true);
             const bool is_reported = outputs_[ended->call].failed_at.has_value();
             const bool resumes = !ended->result && plan_resumption(ended->call, context);
             if (!ended->result && !(resumes && is_reported)) {
-                step.bytes = line(
+                step.bytes += line(
                     ended->call,
                     fmt::format(",\"Error\":{}", json_quote(ended->result.error().message))
                 );
@@ -334,6 +342,26 @@ private:
         );
     }
 
+    /// Returns a frame with the lines that `data` completes and that match, or "" if there are
+    /// none.
+    std::string matching_lines(std::size_t call, std::string_view data, bool is_last) {
+        const std::string text = std::exchange(outputs_[call].unfinished, {}).append(data);
+        std::string found;
+        for (std::string_view rest = text; !rest.empty();) {
+            const std::string_view one = rest.substr(0, rest.find('\n'));
+            if (one.size() == rest.size() && !is_last && one.size() < kSearchedLineBytesMax) {
+                outputs_[call].unfinished = one;
+                break;
+            }
+            if (query_.matches(one)) {
+                found.append(one).push_back('\n');
+            }
+            rest.remove_prefix(std::min(rest.size(), one.size() + 1));
+        }
+        return found.empty() ? ""
+                             : line(call, fmt::format(",\"Data\":\"{}\"", base64_encode(found)));
+    }
+
     void take(const Item& item, StreamStep& step) {
         auto frame = decode<protocol::FileFrame>(item.bytes);
         if (!frame) {
@@ -349,6 +377,10 @@ private:
             return;
         }
         frame->data.erase(0, repeated);
+        if (query_.matches) {
+            step.bytes = matching_lines(item.call, frame->data, false);
+            return;
+        }
         std::string rest;
         if (!frame->data.empty()) {
             rest += fmt::format(",\"Data\":\"{}\"", base64_encode(frame->data));
@@ -444,6 +476,12 @@ Result<JobLogsQuery> parse_job_logs_query(const Request& request, const PathValu
         }
         out.alloc = *id;
     }
+    if (const std::string search = text_param(request, "search"); !search.empty()) {
+        if (std::string problem = expr::pattern_error(search); !problem.empty()) {
+            return refuse(std::move(problem));
+        }
+        out.matches = expr::pattern_matcher(search);
+    }
     NL_TRY(const auto timestamps, bool_param(request, "timestamps"));
     out.timestamps = timestamps.value_or(false);
     if (const auto since = request.param("since")) {
@@ -523,7 +561,7 @@ constexpr Route kJobLogRoutes[] = {
       "/v1/job/{id*}/logs",
       Where::Leader,
       "ns:read-logs|ns:read-fs",
-      "follow alloc group task type origin offset since lines timestamps"},
+      "follow alloc group task type origin offset since lines timestamps search"},
      "Stream the logs of all of a job's tasks.",
      job_logs},
 };

@@ -6,6 +6,7 @@
 #include "api/handling/writing.h"
 #include "api/jobs/disk_warnings.h"
 #include "api/jobs/job_intake.h"
+#include "api/jobs/resume_plan.h"
 #include "api/routes.h"
 #include "api/handling/job_launches.h"
 #include "api/status.h"
@@ -18,6 +19,7 @@
 #include "state/commands/job.h"
 #include "state/commands/job_amendment.h"
 #include "wire/json.h"
+#include "wire/value_json.h"
 
 namespace nl::api {
 namespace {
@@ -59,6 +61,7 @@ Response planned(
     const model::Job* old,
     const model::Job& job,
     bool wants_diff,
+    const Value& resume,
     model::JobPlanResponse out
 ) {
     out.annotations = made.annotations;
@@ -78,7 +81,11 @@ Response planned(
         }
         out.diff = std::move(found);
     }
-    return write_response(wire::to_json(out), out.job_modify_index);
+    std::string json = wire::to_json(out);
+    if (!resume.is_null()) {
+        json.insert(json.size() - 1, ",\"Resume\":" + wire::write_json(resume));
+    }
+    return write_response(std::move(json), out.job_modify_index);
 }
 
 /// What the scheduler is asked, and what it says: shared with the thread that does the work.
@@ -161,20 +168,21 @@ Outcome plan(const Request& request, const PathValues& path, const Context& cont
         .proposed = as_child(fresh != nullptr ? fresh : old),
         .made = {}
     });
-    auto schedule = [run, old, job = std::move(job), wants_diff = body.diff, out = std::move(out)](
+    const Value resume = body.resume ? plan_resume(job, old.get(), context) : Value();
+    auto schedule = [run, old, resume, job = std::move(job), wants_diff = body.diff, out = std::move(out)](
                         const std::shared_ptr<const server::QueueReport>& queue
                     ) {
         run->turn = queue != nullptr ? queue->turn : nullptr;
         return ask_servers(
             {RunAside{[run] { run->work(); }}},
-            [run, old, job, wants_diff, out, queue](const Context&, const ServerAnswered& answered) -> Outcome {
+            [run, old, job, wants_diff, resume, out, queue](const Context&, const ServerAnswered& answered) -> Outcome {
                 if (!answered.result) {
                     return error_response(500, answered.result.error());
                 }
                 model::JobPlanResponse response = out;
                 response.warnings =
                     with_warnings(response.warnings, reservation_warnings(run->made, queue.get()));
-                return planned(run->made, old.get(), job, wants_diff, std::move(response));
+                return planned(run->made, old.get(), job, wants_diff, resume, std::move(response));
             }
         );
     };

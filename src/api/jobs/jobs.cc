@@ -8,6 +8,7 @@
 #include "api/routes.h"
 #include "api/status.h"
 #include "jobspec/diff/diff.h"
+#include "release/rollback.h"
 #include "state/queries/pages.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
@@ -247,6 +248,17 @@ std::string submitter_names(
     return wire::write_json(out);
 }
 
+/// Returns the version that `job rollback` would choose, or null. `all` is newest first.
+std::string rollback_json(const std::vector<std::shared_ptr<const model::Job>>& all) {
+    Value::List listed;
+    for (const auto& version : all) {
+        listed.push_back(wire::to_value(*version));
+    }
+    const release::RollbackPlan plan = release::plan_rollback(release::describe_versions(listed));
+    return plan.target ? fmt::format(R"({{"Version":{},"UndoesRollback":{}}})", *plan.target, plan.returned_to.has_value())
+                       : "null";
+}
+
 Outcome versions(const Request& request, const PathValues& path, const Context& context) {
     NL_TRY(const auto& which, version_diffs(request));
     return read_envelope(
@@ -255,6 +267,7 @@ Outcome versions(const Request& request, const PathValues& path, const Context& 
         [ns = namespace_of(request),
          id = path[0],
          names_submitters = request.param("submitters") == "true",
+         plans_rollback = request.param("rollback") == "true",
          which](const Context& c, const ReadOptions&) -> Result<Look> {
             const auto job = c.state.job(ns, id);
             if (job == nullptr) {
@@ -283,6 +296,9 @@ Outcome versions(const Request& request, const PathValues& path, const Context& 
             out += ']';
             if (names_submitters) {
                 out += ",\"Submitters\":" + submitter_names(c, all);
+            }
+            if (plans_rollback) {
+                out += ",\"Rollback\":" + rollback_json(all);
             }
             out += ",\"Diffs\":";
             std::vector<model::JobDiff> diffs;
@@ -489,7 +505,7 @@ constexpr Route kJobsRoutes[] = {
       "/v1/job/{id*}/versions",
       Where::Server,
       "ns:read-job",
-      "diffs diff_tag diff_version submitters"},
+      "diffs diff_tag diff_version submitters rollback"},
      "List a job's versions.",
      versions,
      {.timer = "job.get_job_versions", .reserves_end = true}},

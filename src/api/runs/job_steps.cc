@@ -173,7 +173,7 @@ struct AgainRequest {
     /// If true, downstream steps are not rerun.
     bool only = false;
     bool dry_run = false;
-    /// If true, a cancelled step keeps its successful allocations, as a failed step always does.
+    /// If true, a cancelled or named step keeps its successful allocations, as a failed one does.
     bool keep_succeeded = false;
     NL_FIELDS(AgainRequest, (1, steps), (2, all), (3, only), (4, dry_run), (5, keep_succeeded))
 };
@@ -264,6 +264,9 @@ Outcome run_again(const Request& request, const PathValues& path, const Context&
     model::RunAgainInfo response;
     response.job_version = found->run->job_version;
     const bool is_chosen = !body.steps.is_null() || body.all;
+    const Value::List named =
+        body.steps.as_list() != nullptr ? *body.steps.as_list() : Value::List();
+    std::int64_t repeated = 0;
     for (std::uint32_t i = 0; i < graph.steps().size(); ++i) {
         const std::string& name = graph[i].name;
         if (!std::ranges::binary_search(*steps, i)) {
@@ -278,13 +281,17 @@ Outcome run_again(const Request& request, const PathValues& path, const Context&
         }
         response.steps.push_back(name);
         // If a step failed partially, keep its successful allocations.
-        const bool keeps = !is_chosen && step != nullptr &&
+        const bool may_keep =
+            !is_chosen || (body.keep_succeeded && std::ranges::contains(named, Value(name)));
+        const bool keeps = may_keep && step != nullptr &&
                            (step->state == model::StepState::Failed ||
                             (body.keep_succeeded && step->state == model::StepState::Stopped));
         command.again.push_back({.step = name, .whole = !keeps});
+        repeated += !keeps && step != nullptr && step->count > 1 ? step->done : 0;
     }
-    const std::string json = wire::to_json(response);
+    std::string json = wire::to_json(response);
     if (body.dry_run) {
+        json.insert(json.size() - 1, fmt::format(",\"RepeatedItems\":{}", repeated));
         return json_response(json);
     }
     return control(std::move(command), context, json);

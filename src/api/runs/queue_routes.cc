@@ -164,11 +164,13 @@ void add_to_node(const state::AllocView& alloc, RunningOnNode& node) {
     node.cores.erase(std::ranges::unique(node.cores).begin(), node.cores.end());
 }
 
+template <bool WithServices>
 Result<Look> running_jobs(const Context& c, const Query& query) {
     std::map<std::pair<std::string_view, std::string_view>, RunningJob> by_job;
     for (const state::AllocView alloc : c.state.allocs()) {
         const model::Job& job = alloc.job();
-        if (!alloc.holds_resources() || !model::runs_to_completion(job, alloc.group()) ||
+        if (!alloc.holds_resources() ||
+            !(WithServices || model::runs_to_completion(job, alloc.group())) ||
             (query.ns != kAllNamespaces && query.ns != job.namespace_) ||
             !may_see_queue(c, job.namespace_)) {
             continue;
@@ -203,6 +205,11 @@ Result<Look> running_jobs(const Context& c, const Query& query) {
     look.index = waitable_index(c, TableId::Allocs);
     look.keys = {state::watch_table(TableId::Allocs)};
     return look;
+}
+
+Outcome list_running_jobs(const Request& request, const PathValues& path, const Context& context) {
+    return request.param("services") == "true" ? reads<running_jobs<true>>(request, path, context)
+                                               : reads<running_jobs<false>>(request, path, context);
 }
 
 // ---- children
@@ -386,9 +393,9 @@ constexpr Route kQueueRoutes[] = {
     {{kGet, "/v1/queue/jobs", Where::Leader, "ns:read-job", "job"},
      "List the waiting jobs in order, with what each waits for.",
      list_queued_jobs},
-    {{kGet, "/v1/queue/running", Where::Server, "ns:read-job", ""},
+    {{kGet, "/v1/queue/running", Where::Server, "ns:read-job", "services"},
      "List the jobs with running batch work, oldest first.",
-     reads<running_jobs>},
+     list_running_jobs},
     {{kGet, "/v1/queue/tenants", Where::Leader, "ns:read-job", ""},
      "List the waiting and running batch work of each namespace.",
      list_queue_tenants},

@@ -2,6 +2,7 @@
 
 #include "api/handling/listing.h"
 #include "api/runs/job_runs.h"
+#include "server/backups/backup_jobs.h"
 #include "server/evals/queue_answers.h"
 #include "server/verdicts/status_names.h"
 #include "server/verdicts/verdicts.h"
@@ -67,6 +68,11 @@ std::vector<model::RunStrip> run_strips(const Context& c, std::string_view ns, W
         }
         const model::Verdict verdict = server::job_verdict(c.state, job, c.wall, &queue);
         if (job.status == "dead" && std::max(job.submit_time, verdict.since) < since.unix_ns) {
+            continue;
+        }
+        // Each manual backup has its own ID, and would get a strip of its own.
+        if (job.parent_id.empty() && job.status == "dead" && server::is_backup_job(job) &&
+            verdict.word != server::verdicts::Word::Failed) {
             continue;
         }
         const std::string_view id = job.parent_id.empty() ? job.id : job.parent_id;

@@ -118,6 +118,7 @@ public:
             NL_TRY_VOID(
                 check_same_project(api_, before_, draft, source_.file().text, source_.is_new_file())
             );
+            NL_TRY_VOID(check_no_web_edit(api_, before_, source_.file().text));
         }
         NL_TRY_VOID(source_.load_edited_project(draft));
         NL_TRY(draft, source_.parse_draft());

@@ -180,7 +180,10 @@ void add_deploy_commands(Registry& registry) {
         .list_flag(
             "build-secret", "A secret for RUN --mount, as id=NAME,src=FILE or id=NAME,env=VARIABLE."
         )
-        .bool_flag("replace", "Replace a job of the same name that another project deployed.")
+        .bool_flag(
+            "replace",
+            "Replace a job that another project deployed, or that was edited in the web interface."
+        )
         .text_flag("file", "The job file. Defaults to the directory's only *.nomad.hcl.")
         .bool_flag("keep-edits", "Resolve conflicts in an edited job file in favor of your edits.")
         .flag(environment_flag())

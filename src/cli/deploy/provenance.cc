@@ -146,6 +146,25 @@ Result<void> check_same_project(
     );
 }
 
+Result<void> check_no_web_edit(Api& api, Doc registered, const std::string& text) {
+    // ui/src/data/job_text.ts adds this comment to the values of the variables.
+    constexpr std::string_view kWebEditMark = "# Edited in the web interface.";
+    if (registered.is_null()) {
+        return {};
+    }
+    NL_TRY(const Value stored, registered_submission(api, registered));
+    if (!Doc(stored)["Variables"].text().contains(kWebEditMark) ||
+        Doc(stored)["Source"].text() == text) {
+        return {};
+    }
+    return failure(
+        "job {0} was edited in the web interface, and this deploy would undo that: make the same "
+        "change in the project (see `nomad-lite job history -p {0}`), and then use -replace, or "
+        "roll the edit back first",
+        registered["ID"].text()
+    );
+}
+
 Result<void> check_hosts_are_free(Api& api, Doc job) {
     if (published_hosts(job).empty()) {
         return {};

@@ -26,6 +26,8 @@ std::string project_id_in(std::string_view text);
 Result<void> check_same_project(
     Api& api, Doc registered, Doc job, const std::string& text, bool is_new_file
 );
+/// Fails if the `registered` job was edited in the web interface, and `text` lacks that edit.
+Result<void> check_no_web_edit(Api& api, Doc registered, const std::string& text);
 /// Fails if another job already publishes one of the host names and paths of `job`.
 Result<void> check_hosts_are_free(Api& api, Doc job);
 /// Fails if `job` adds a service whose name another job has too, because the jobs' names overlap.

@@ -3,10 +3,10 @@
 #include "cli/follow/failure.h"
 #include "cli/follow/job_outage.h"
 #include "cli/follow/poststart.h"
-#include "cli/job/release_content.h"
 #include "cli/output/tables.h"
 #include "cli/output/verdict_view.h"
 #include "cli/requests/wait.h"
+#include "release/rollback.h"
 
 #include <algorithm>
 #include <array>
@@ -178,7 +178,7 @@ private:
         const auto without_counts = [&](std::int64_t index) {
             for (const Doc version : Doc(history)["Versions"].list()) {
                 if (version["JobModifyIndex"].integer() == index) {
-                    return release_content(version);
+                    return release::release_content(version.map());
                 }
             }
             return Value::Map();

@@ -3,48 +3,11 @@
 #include "cli/acl/policy_override.h"
 #include "cli/context.h"
 #include "cli/job/job_revert.h"
-#include "cli/job/release_content.h"
 #include "cli/requests/lookup.h"
-#include "model/version_values.h"
 #include "release/rollback.h"
-
-#include <algorithm>
 
 namespace nl::cli {
 namespace {
-
-/// Returns the position of `content` in `known`, to which it is added if it is new.
-std::size_t number_of_content(Value::Map content, std::vector<Value::Map>& known) {
-    const auto position =
-        static_cast<std::size_t>(std::ranges::find(known, content) - known.begin());
-    if (position == known.size()) {
-        known.push_back(std::move(content));
-    }
-    return position;
-}
-
-std::vector<release::VersionFacts> describe_versions(Doc versions) {
-    std::vector<release::VersionFacts> out;
-    std::vector<Value::Map> contents;
-    for (const Doc version : versions.list()) {
-        // Only a deployment can mark a version as stable.
-        const bool has_deployment =
-            std::ranges::any_of(version["TaskGroups"].list(), [](Doc group) {
-                return group["Update"]["MaxParallel"].integer() > 0;
-            });
-        Value::Map definition = release_content(version);
-        Value::Map meta = version["Meta"].map();
-        meta.erase(model::kValueSetMeta);
-        definition["Meta"] = std::move(meta);
-        out.push_back(
-            {.number = version["Version"].integer(),
-             .has_worked = (version["Stable"].flag() || !has_deployment) && !version["Stop"].flag(),
-             .content = number_of_content(release_content(version), contents),
-             .definition = number_of_content(std::move(definition), contents)}
-        );
-    }
-    return out;
-}
 
 /// Returns false if the user declines.
 bool confirm_second_rollback(
@@ -86,7 +49,8 @@ Result<int> run_job_rollback(Context& context, Api& api) {
             "Error retrieving job versions"
         );
         const Doc versions = Doc(history)["Versions"];
-        const release::RollbackPlan plan = release::plan_rollback(describe_versions(versions));
+        const release::RollbackPlan plan =
+            release::plan_rollback(release::describe_versions(versions.list()));
         if (!plan.target) {
             return failure(
                 "Job \"{}\" has no earlier version that was healthy and differs from the current "

@@ -134,6 +134,29 @@ const model::RunStep* earlier_result(
     return replaced_results(snapshot, job).empty() ? result : nullptr;
 }
 
+std::vector<const model::RunStep*> kept_results(
+    const state::Snapshot& snapshot, const model::Job& job, const jobspec::StepGraph& graph
+) {
+    std::vector<const model::RunStep*> results(graph.steps().size());
+    std::vector<std::uint32_t> anew;
+    for (std::uint32_t i = 0; i < results.size(); ++i) {
+        if (graph[i].serves) {
+            continue;
+        }
+        const model::RunStep* result = earlier_result(snapshot, job, job.task_groups[i]);
+        if (result == nullptr) {
+            anew.push_back(i);
+        } else if (result->state == StepState::Succeeded) {
+            results[i] = result;
+        }
+    }
+    // A step after one that runs again may get different inputs, so it cannot reuse its result.
+    for (const std::uint32_t i : graph.with_downstream(anew)) {
+        results[i] = nullptr;
+    }
+    return results;
+}
+
 namespace {
 
 /// A run of the job, or of another child of its parent.
@@ -275,8 +298,9 @@ std::vector<model::ReusedItem> resumable_items(
     WallTime now
 ) {
     const std::set<Uuid> replaced = replaced_results(snapshot, job);
+    const std::set<std::string> lost = state::submission_notes(snapshot, job, group).lost_results;
     const auto is_intact = [&](const model::ItemRecord& record) {
-        return !replaced.contains(record.alloc_id);
+        return !replaced.contains(record.alloc_id) && !lost.contains(record.alloc_id.str());
     };
     if (group.output.empty() && !needs_values) {
         return state::reusable_items(snapshot.tables(), job, group, inputs, is_intact);
@@ -295,7 +319,6 @@ std::vector<model::ReusedItem> resumable_items(
         return has_same_names && outputs_are_retained(job, all, *run, now);
     };
     std::map<state::VersionOfJob, bool> known;
-    const std::set<std::string> lost = state::submission_notes(snapshot, job, group).lost_results;
     return state::reusable_items(
         snapshot.tables(),
         job,
@@ -304,7 +327,7 @@ std::vector<model::ReusedItem> resumable_items(
         [&](const model::ItemRecord& record) {
             const auto [at, is_new] = known.try_emplace(state::version_of_job(*record.group));
             at->second = is_new ? is_usable(at->first) : at->second;
-            return at->second && is_intact(record) && !lost.contains(record.alloc_id.str());
+            return at->second && is_intact(record);
         }
     );
 }

@@ -20,6 +20,11 @@ const model::RunStep* earlier_result(
     const state::Snapshot& snapshot, const model::Job& job, const model::TaskGroup& group
 );
 
+/// Returns, for each step of a resumed job, the succeeded result that it keeps, or null.
+std::vector<const model::RunStep*> kept_results(
+    const state::Snapshot& snapshot, const model::Job& job, const jobspec::StepGraph& graph
+);
+
 /// Returns the items of a resumed step that need not run, because they have succeeded and their
 /// files are retained. With `needs_values`, their output values must be stored too.
 std::vector<model::ReusedItem> resumable_items(

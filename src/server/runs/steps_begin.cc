@@ -208,25 +208,10 @@ void Steps::take_results(Run& run, const state::Snapshot& snapshot, WallTime wal
     if (row == nullptr || !row->resumes) {
         return;
     }
-    // A step after one that runs again may get different inputs, so it cannot reuse its result.
-    std::vector<const model::RunStep*> results(run.steps.size());
-    std::vector<bool> is_same(run.steps.size());
-    for (std::uint32_t i = 0; i < run.steps.size(); ++i) {
-        results[i] = earlier_result(snapshot, *run.job, run.job->task_groups[i]);
-        is_same[i] = results[i] != nullptr || (*run.graph)[i].serves;
-    }
-    std::vector<std::uint32_t> anew;
-    for (std::uint32_t i = 0; i < run.steps.size(); ++i) {
-        if (!is_same[i]) {
-            anew.push_back(i);
-        }
-    }
-    for (const std::uint32_t i : run.graph->with_downstream(anew)) {
-        is_same[i] = false;
-    }
+    const auto results = kept_results(snapshot, *run.job, *run.graph);
     for (std::uint32_t i = 0; i < run.steps.size(); ++i) {
         const model::RunStep* result = results[i];
-        if (!is_same[i] || (*run.graph)[i].serves || result->state != StepState::Succeeded) {
+        if (result == nullptr) {
             continue;
         }
         take_result(run, i, *result);

@@ -62,6 +62,10 @@ inline constexpr std::uint64_t kRetryLevel = 12;
 inline constexpr std::uint64_t kStdoutBytesLevel = 12;
 /// Resuming a running submission with new limits amends its version.
 inline constexpr std::uint64_t kArrayRepairsLevel = 13;
+/// Services claim static volumes, and the volumes with several writers that their jobs create.
+inline constexpr std::uint64_t kStaticClaimsLevel = 15;
+/// Pruning keeps the last release that worked, however often the job was scaled since.
+inline constexpr std::uint64_t kKeptReleaseLevel = 15;
 
 inline std::uint64_t feature_level(const Tables& tables) {
     const ClusterMeta* meta = tables.cluster_meta.find<Only<ClusterMeta>>(TextKey{});

@@ -17,6 +17,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -107,6 +108,29 @@ std::set<std::uint64_t> versions_in_use(Applying& a, const Job& current, const J
     return used;
 }
 
+/// Returns the newest version that worked and differs from the current one in more than its counts,
+/// or null.
+const Job* previous_release(const Job& current, const JobVersions& all) {
+    for (auto at = all.rbegin(); at != all.rend(); ++at) {
+        Job scaled = *at->second;
+        bool has_deployment = false;
+        for (model::TaskGroup& group : scaled.task_groups) {
+            has_deployment = has_deployment || (group.update && group.update->max_parallel > 0);
+            const auto same = std::ranges::find(current.task_groups, group.name, &model::TaskGroup::name);
+            if (same != current.task_groups.end()) {
+                group.count = same->count;
+                group.scaling = same->scaling;
+            }
+        }
+        const bool has_worked = (scaled.stable || !has_deployment) && !scaled.stop;
+        scaled.stop = current.stop;
+        if (has_worked && spec_changed(scaled, current)) {
+            return at->second.get();
+        }
+    }
+    return nullptr;
+}
+
 /// Keeps the newest versions, tagged ones, those in use, and one stable version to go back to.
 void prune_versions(Applying& a, const std::string& ns, const std::string& id, std::size_t kept) {
     auto& table = a.tables().job_versions;
@@ -118,9 +142,15 @@ void prune_versions(Applying& a, const std::string& ns, const std::string& id, s
         }
     }
     std::set<std::uint64_t> used;
+    std::optional<std::uint64_t> release;
     if (untagged.size() > kept && feature_level(a.tables()) >= kLevelOfVersionsInUse) {
         if (const auto current = find_job(a, ns, id)) {
             used = versions_in_use(a, *current, untagged);
+            const bool keeps_release = kept > 1 && feature_level(a.tables()) >= kKeptReleaseLevel;
+            if (const Job* previous = keeps_release ? previous_release(*current, untagged) : nullptr) {
+                release = previous->version;
+                used.insert(previous->version);
+            }
         }
     }
     auto stable = std::ranges::count_if(untagged, [](const auto& v) { return v.second->stable; });
@@ -142,6 +172,9 @@ void prune_versions(Applying& a, const std::string& ns, const std::string& id, s
     auto& submissions = a.tables().job_submissions;
     const auto slots = submissions.range<SubmissionById>({ns, id, 0}, {ns, id, UINT64_MAX}).slots();
     for (std::size_t i = 0; i + kept < slots.size(); ++i) {
+        if (submissions.at(slots[i])->version == release) {
+            continue;
+        }
         a.touch(TableId::JobSubmissions);
         submissions.erase(a.heap(), slots[i]);
     }

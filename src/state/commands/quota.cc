@@ -1,6 +1,7 @@
 #include "state/commands/quota.h"
 
 #include "state/apply/applying.h"
+#include "state/commands/expected_rows.h"
 
 #include <utility>
 
@@ -13,6 +14,7 @@ using QuotaName = ByText<model::QuotaSpec, &model::QuotaSpec::name>;
 
 Result<void> apply(Applying& a, const QuotaUpsert& command) {
     auto& table = a.tables().quotas;
+    NL_TRY_VOID(check_expected<QuotaName>(a, table, command));
     for (model::QuotaSpec row : command.rows) {
         const Slot slot = table.slot_of<QuotaName>({row.name, {}, {}});
         a.stamp(row, slot == kNoSlot ? nullptr : table.at(slot));

@@ -16,7 +16,9 @@ namespace nl::state::commands {
 struct QuotaUpsert {
     static constexpr CommandType kType = CommandType::QuotaUpsert;
     std::vector<model::QuotaSpec> rows{};
-    NL_FIELDS(QuotaUpsert, (1, rows))
+    /// As in Upsert (records.h). It requires has_checked_quota_writes().
+    std::vector<Index> expected{};
+    NL_FIELDS(QuotaUpsert, (1, rows), (2, expected))
 };
 
 /// Refused: one that is not there, and one that a namespace names.

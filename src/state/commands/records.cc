@@ -1,6 +1,7 @@
 #include "state/commands/records.h"
 
 #include "state/commands/apply_records.h"
+#include "state/commands/expected_rows.h"
 #include "state/queries/quota_pool_storage.h"
 #include "state/queries/quota_storage.h"
 #include "state/service_watch.h"
@@ -38,25 +39,6 @@ void remove(Applying& a, TableId id, Table& table, const TextKey& key) {
         change.key = key.second.empty() ? key.first : key.second;
         table.erase(a.heap(), slot);
     }
-}
-
-template <class I, class Table, class Command>
-Result<void> check_expected(Applying& a, Table& table, const Command& command) {
-    const std::size_t count = std::min(command.rows.size(), command.expected.size());
-    for (std::size_t i = 0; i < count; ++i) {
-        const auto* stands = table.template find<I>(I::key(command.rows[i]));
-        const Index index = stands == nullptr ? Index(0) : stands->modify_index;
-        if (index != command.expected[i]) {
-            a.effects().conflict_index = index;
-            return fail(
-                ErrorCode::Conflict,
-                "the object was modified concurrently: its index is {}, expected {}",
-                index,
-                command.expected[i]
-            );
-        }
-    }
-    return {};
 }
 
 template <class I, class Table, class Command>

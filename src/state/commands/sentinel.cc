@@ -1,6 +1,7 @@
 #include "state/commands/sentinel.h"
 
 #include "state/apply/applying.h"
+#include "state/commands/expected_rows.h"
 
 #include <utility>
 
@@ -13,6 +14,7 @@ using SentinelByName = ByText<model::SentinelPolicy, &model::SentinelPolicy::nam
 
 Result<void> apply(Applying& a, const SentinelPolicyUpsert& command) {
     auto& table = a.tables().sentinel_policies;
+    NL_TRY_VOID(check_expected<SentinelByName>(a, table, command));
     for (model::SentinelPolicy row : command.rows) {
         const Slot slot = table.slot_of<SentinelByName>({row.name, {}, {}});
         a.stamp(row, slot == kNoSlot ? nullptr : table.at(slot));

@@ -17,7 +17,9 @@ namespace nl::state::commands {
 struct SentinelPolicyUpsert {
     static constexpr CommandType kType = CommandType::SentinelPolicyUpsert;
     std::vector<model::SentinelPolicy> rows{};
-    NL_FIELDS(SentinelPolicyUpsert, (1, rows))
+    /// As in Upsert (records.h). It requires has_checked_quota_writes().
+    std::vector<Index> expected{};
+    NL_FIELDS(SentinelPolicyUpsert, (1, rows), (2, expected))
 };
 
 /// Deletes policies. Rejected if one of them does not exist.
