@@ -1,6 +1,6 @@
 # Tests of the web interface. src/api/CMakeLists.txt builds it.
 # Browsers take more CPU than any other test, so the remaining files are left to tools/long_tests.
-set(e2e_files access array drill network overview queue region workflow)
+set(e2e_files access array changes drill network outage output overview queue region workflow)
 list(TRANSFORM e2e_files REPLACE ".+" "e2e/\\0.test.ts")
 foreach(kind unit e2e)
   add_test(NAME ui/${kind} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check ${kind} ${${kind}_files})

@@ -165,7 +165,6 @@ test('unsaved edits to a job survive an expired session', async () => {
   await page.keyboard.type(' and mine');
   await agent.call('DELETE', `/v1/acl/token/${grace.AccessorID}`);
   ended();
-  await page.getByRole('button', { name: 'Plan' }).click();
   await page.getByRole('button', { name: 'Sign in again' }).click();
   await page.getByLabel('Token').fill(agent.token);
   await page.getByRole('button', { name: 'Sign in' }).click();
@@ -254,6 +253,9 @@ test('a user signs in with a new OIDC method and returns to the previous page', 
   const ada = await visit(`${agent.url}/ui/jobs?search=ca`, {}, [/^\/v1\//]);
   await ada.page.getByRole('main').getByRole('link', { name: 'Sign in' }).click();
   await ada.page.getByRole('button', { name: 'Sign in with company' }).click();
+  await ada.page.getByRole('link', { name: 'Refuse' }).click();
+  await ada.page.getByText('refused the sign-in: access_denied: not an employee').waitFor();
+  await ada.page.getByRole('button', { name: 'Sign in with company' }).click();
   await ada.page.getByRole('link', { name: 'I am ada' }).click();
   await ada.page.getByRole('link', { name: 'cart' }).waitFor();
   expect(ada.page.url()).toContain('/ui/jobs?search=ca');
@@ -277,13 +279,14 @@ test('an OIDC sign-in opens in a popup if the session expires while a job is bei
   await page.keyboard.press('End');
   await page.keyboard.type(' and mine');
   await agent.call('DELETE', `/v1/acl/token/${old.AccessorID}`);
-  await page.getByRole('button', { name: 'Plan' }).click();
   await page.getByRole('button', { name: 'Sign in again' }).click();
   const [beside] = await Promise.all([
     page.waitForEvent('popup'),
     page.getByRole('button', { name: 'Sign in with company' }).click(),
   ]);
   const closed = beside.waitForEvent('close');
+  // The popup learns that the old token is invalid before it has loaded the page that completes the sign-in.
+  await beside.route('**/assets/settings*.js', (route) => setTimeout(() => route.continue(), 1000));
   await beside.getByRole('link', { name: 'I am ada' }).click();
   await closed;
   await expect.poll(() => page.getByRole('alert').getByText('Your session has expired').count()).toBe(0);

@@ -6,7 +6,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import axe from 'axe-core';
-import { type Browser, type BrowserContextOptions, chromium, type Page, type Request } from 'playwright-core';
+import {
+  type Browser,
+  type BrowserContextOptions,
+  chromium,
+  type Locator,
+  type Page,
+  type Request,
+} from 'playwright-core';
 import { type Front, serveFiles } from './front';
 
 const ROOT = join(import.meta.dirname, '../..');
@@ -55,6 +62,25 @@ export async function freePort(): Promise<number> {
   await new Promise((done) => server.close(done));
   return port;
 }
+
+type Token = Record<'SecretID' | 'AccessorID', string>;
+
+export const ACLS = 'acl {\n  enabled = true\n  token_min_expiration_ttl = "1s"\n}\n';
+const OPERATOR = `namespace "*" {
+  policy       = "write"
+  capabilities = ["alloc-node-exec", "host-volume-read"]
+  variables {
+    path "*" {
+      capabilities = ["read", "list", "write", "destroy"]
+    }
+  }
+}
+node {
+  policy = "write"
+}
+operator {
+  policy = "read"
+}`;
 
 export class Agent {
   readonly directory = mkdtempSync(join(tmpdir(), 'nomad-lite-ui-'));
@@ -158,8 +184,25 @@ ${more}
   }
 
   /** Starts a second node that joins this agent. */
-  async withNode(): Promise<Agent> {
-    return Agent.start('', { number: 1, ports: [], server: this.rpcAddress() });
+  async withNode(more = '', number = 1): Promise<Agent> {
+    const node = await Agent.start(more, { number, ports: [], server: this.rpcAddress() });
+    node.token = this.token;
+    return node;
+  }
+
+  /** Starts an agent with access control. Its `token` is a management token. */
+  static async withAcls(more = ''): Promise<Agent> {
+    const agent = await Agent.start(ACLS + more);
+    const bootstrap = async () => (await agent.call<Token>('PUT', '/v1/acl/bootstrap')).SecretID;
+    agent.token = await until('the first token', bootstrap);
+    await agent.nodeReady();
+    await agent.call('PUT', '/v1/acl/policy/operator', { Name: 'operator', Rules: OPERATOR });
+    return agent;
+  }
+
+  /** Creates a token that may change jobs, variables and nodes, but is no management token. */
+  operator(more = {}): Promise<Token> {
+    return this.call('PUT', '/v1/acl/token', { Name: 'otto', Type: 'client', Policies: ['operator'], ...more });
   }
 
   /** Kills the agent with SIGKILL. */
@@ -262,15 +305,13 @@ ${more}
 
   async stop(): Promise<void> {
     this.#front?.close();
-    if (this.#process.signalCode !== null) {
-      rmSync(this.directory, { recursive: true, force: true });
-      return;
+    if (this.#process.signalCode === null) {
+      // A server-only cluster has no tasks, and may have lost its quorum by now.
+      if (!this.rpcPort) await this.#endTasks();
+      const ended = new Promise((done) => this.#process.once('exit', done));
+      this.#process.kill('SIGTERM');
+      await ended;
     }
-    // A server-only cluster has no tasks, and may have lost its quorum by now.
-    if (!this.rpcPort) await this.#endTasks();
-    const ended = new Promise((done) => this.#process.once('exit', done));
-    this.#process.kill('SIGTERM');
-    await ended;
     // The agent leaves the tasks' secrets tmpfs mounted, because the tasks might restart.
     for (const line of readFileSync('/proc/self/mountinfo', 'utf8').split('\n').reverse()) {
       const point = line.split(' ')[4] ?? '';
@@ -383,6 +424,25 @@ export async function visit(
       }
     },
   };
+}
+
+/** Navigates without loading the document again, as a link or the history does. */
+export const jump = (page: Page, path: string): Promise<void> =>
+  page.evaluate((target) => {
+    history.pushState(null, '', target);
+    dispatchEvent(new PopStateEvent('popstate'));
+  }, path);
+
+export const button = (scope: Page | Locator, name: string): Locator =>
+  scope.getByRole('button', { name, exact: true });
+
+/** Confirms the open dialog with this button. */
+export const confirm = (page: Page, name: string): Promise<void> => button(page.getByRole('dialog'), name).click();
+
+/** Fills the job editor, once it has loaded, with `source` in which `old` is replaced. */
+export async function editText(page: Page, source: string, old: string, next: string): Promise<void> {
+  await page.getByRole('textbox', { name: 'Job file' }).getByText(/\S/).first().waitFor();
+  await page.getByRole('textbox', { name: 'Job file' }).fill(source.replace(old, next));
 }
 
 /** The maximum number of Tab presses to reach an element. */

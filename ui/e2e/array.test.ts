@@ -1,7 +1,7 @@
 // Tests the page of an array: its counts, its failures by reason, and the way from an input to its output.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Items } from '../src/logic/job_items';
-import { Agent, closeBrowser, shots, until, visit } from './agent';
+import { Agent, button, closeBrowser, confirm, shots, until, visit } from './agent';
 
 let agent: Agent;
 const itemsOf = (job: string) => agent.call<Items>('GET', `/v1/job/${job}/items`);
@@ -51,8 +51,16 @@ test('an array opens on its failures, and each input leads to its output', async
   await page.getByRole('link', { name: 'Overview' }).last().click();
   await page.getByRole('button', { name: 'Rerun failed items' }).waitFor();
   await page.getByText('3 of 5 failed', { exact: true }).waitFor();
-  await check();
   await shots(agent, [['array', path, 'no header in bad-1']]);
+
+  await page.getByRole('link', { name: 'Items' }).click();
+  await button(page, 'Change limits').click();
+  await page.getByLabel('Time limit in minutes').fill('10');
+  await confirm(page, 'Run unfinished items');
+  await button(page, '1 running').waitFor();
+  expect(await itemsOf(job)).toMatchObject({ Succeeded: 2, Reused: 2 });
+  await agent.cli('job', 'stop', '-detach', job);
+  await check();
 });
 
 test('10,000 items stay searchable, and the page follows them across a restart of the agent', async () => {

@@ -218,7 +218,7 @@ test('a rolling restart can be stopped halfway', async () => {
   const { page, check } = await visit(`${agent.url}/ui/jobs/pair@default`);
   await page.getByRole('button', { name: 'Restart' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Restart' }).click();
-  await page.getByText('1 being replaced').waitFor();
+  await page.getByText('1 restarting').waitFor();
   await page.getByRole('button', { name: 'Stop the restart' }).click();
   await page.getByText('The restart was stopped').waitFor();
   await page.getByRole('button', { name: 'Stop the restart' }).waitFor({ state: 'detached' });
@@ -257,13 +257,14 @@ test('a variable is changed in two windows: the second save shows both versions 
   await two.page.getByRole('button', { name: 'Show host' }).waitFor();
   expect(await items()).toEqual({ host: 'second', user: 'ada' });
 
-  // A version that the user has seen no longer counts as a conflict.
+  // Only the choice to overwrite ends a conflict.
   await two.page.getByRole('button', { name: 'Edit' }).click();
   await two.page.getByLabel('Value of host').fill('third');
   await agent.call('PUT', '/v1/var/shop/mail', { Path: 'shop/mail', Items: { host: 'first', user: 'ada' } });
   await two.page.getByRole('button', { name: 'Save' }).click();
   await two.page.getByRole('button', { name: 'Continue editing' }).click();
   await two.page.getByRole('button', { name: 'Save' }).click();
+  await two.page.getByRole('button', { name: 'Overwrite with mine' }).click();
   await two.page.getByRole('button', { name: 'Show host' }).waitFor();
   expect(await items()).toEqual({ host: 'third', user: 'ada' });
   await one.page.getByText('third').waitFor();

@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -175,6 +175,46 @@ test('a WebAssembly job reports that no node has the driver', async () => {
     .getByText(/driver.*wasm|wasm.*driver/)
     .first()
     .waitFor();
+  await check();
+});
+
+test('the output files of a periodic workflow link to their run', async () => {
+  await agent.run(STAYS.replace('"train" {', '"nightly" {\n periodic {\n crons = ["0 3 * * *"]\n }'));
+  await agent.call('PUT', '/v1/job/nightly/periodic/force', {});
+  const [run] = await agent.call<{ ID: string }[]>('GET', '/v1/jobs?prefix=nightly/');
+  const { page, check } = await visit(`${agent.url}/ui/`);
+  for (const job of [run?.ID ?? '', 'nightly']) {
+    await page.goto(`${agent.url}/ui/jobs/${encodeURIComponent(job)}@default/outputs`);
+    await page
+      .getByRole('row', { name: /local\/model fit/ })
+      .getByRole('link')
+      .last()
+      .click();
+    await page.getByRole('row', { name: /publish succeeded/ }).waitFor();
+  }
+  await check();
+});
+
+test("a volume's page lists its backups, and shows that the last one failed", async () => {
+  const RequestedCapabilities = [{ AccessMode: 'single-node-writer', AttachmentMode: 'file-system' }];
+  const { Volume } = await agent.call<{ Volume: { ID: string } }>('PUT', '/v1/volume/host/create', {
+    Volume: { Name: 'my_files', PluginID: 'mkdir', RequestedCapabilities },
+  });
+  const { HostPath } = await until('the volume', async () => {
+    const one = await agent.call<{ State: string; HostPath: string }>('GET', `/v1/volume/host/${Volume.ID}`);
+    return one.State === 'ready' && one;
+  });
+  writeFileSync(join(HostPath, 'file'), 'content');
+  const { page, check } = await visit(`${agent.url}/ui/storage/volumes/dynamic/${Volume.ID}@default`);
+  await page.getByRole('button', { name: 'Back up now' }).click();
+  await page
+    .getByRole('table', { name: 'Backups' })
+    .getByRole('row', { name: /node-1/ })
+    .waitFor();
+
+  rmSync(HostPath, { recursive: true });
+  await page.getByRole('button', { name: 'Back up now' }).click();
+  await page.getByRole('region', { name: 'Backups' }).getByText('failed').first().waitFor();
   await check();
 });
 

@@ -169,6 +169,10 @@ test('a URL may contain a unique ID prefix', async () => {
     await page.getByRole('heading', { name: heading, exact: true }).first().waitFor();
     await expect.poll(() => page.url()).toBe(agent.url + whole);
   }
+  await page.keyboard.press('Control+K');
+  await page.getByLabel('Search or command').fill(short(alloc));
+  await page.getByRole('option', { name: /allocation ID/ }).click();
+  await page.getByRole('heading', { name: 'web.main[0]', exact: true }).waitFor();
   for (const [path, kind] of [
     ['/ui/allocations/00000000', 'allocation 00000000'],
     [`/ui/allocations/${alloc}/nothing`, 'task nothing in this allocation'],

@@ -1,4 +1,5 @@
-// A minimal OIDC provider. Its page has one link, which signs in as the user "ada" in the group "shop".
+// A minimal OIDC provider. Its page has a link that signs in as the user "ada" in the group "shop".
+// Like Keycloak, it names itself in its responses (RFC 9207). Its other link refuses.
 import { generateKeyPairSync, randomBytes, sign } from 'node:crypto';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -31,6 +32,7 @@ export async function startProvider(): Promise<Provider> {
           authorization_endpoint: `${url}/authorize`,
           token_endpoint: `${url}/token`,
           jwks_uri: `${url}/keys`,
+          authorization_response_iss_parameter_supported: true,
           response_types_supported: ['code'],
           subject_types_supported: ['public'],
           id_token_signing_alg_values_supported: ['RS256'],
@@ -45,9 +47,11 @@ export async function startProvider(): Promise<Provider> {
         const back = new URL(asked.searchParams.get('redirect_uri') ?? '');
         back.searchParams.set('code', code);
         back.searchParams.set('state', asked.searchParams.get('state') ?? '');
+        back.searchParams.set('iss', url);
+        const refusal = `${back.origin}${back.pathname}?error=access_denied&amp;error_description=not+an+employee`;
         response.setHeader('Content-Type', 'text/html');
         response.end(
-          `<!doctype html><title>Provider</title><a href="${back.href.replaceAll('&', '&amp;')}">I am ada</a>`,
+          `<!doctype html><title>Provider</title><a href="${back.href.replaceAll('&', '&amp;')}">I am ada</a> <a href="${refusal}">Refuse</a>`,
         );
         return;
       }

@@ -164,7 +164,6 @@ function Open() {
     const stop = new AbortController();
     const timer = setTimeout(() => {
       api<FuzzyResponse>('/v1/search/fuzzy', {
-        method: 'PUT',
         query: { namespace: '*' },
         body: { Text: term, Context: 'all', Namespace: '*' },
         signal: stop.signal,
@@ -181,7 +180,10 @@ function Open() {
   const hits = useMemo(() => {
     const pages = PAGES.filter((one) => !one.needs || unknown || !missingCapability(one.needs));
     const term = text.trim().toLowerCase();
-    return [...pages.filter((one) => one.words.includes(term)).slice(0, term ? 3 : pages.length), ...found.hits];
+    // The fuzzy search matches only names. The allocation's page resolves a prefix.
+    const byId: Hit = { icon: 'activity', text: term, kind: 'allocation ID', target: to.allocation(term) };
+    const named = pages.filter((one) => one.words.includes(term)).slice(0, term ? 3 : pages.length);
+    return [...named, ...found.hits, ...(/^[\da-f]{6}[\da-f-]*$/.test(term) ? [byId] : [])];
   }, [text, found, missingCapability, unknown]);
   const at = Math.min(chosen, hits.length - 1);
   useEffect(() => {

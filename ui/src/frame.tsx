@@ -1,9 +1,9 @@
 // The layout around every page: navigation, search, connection status and account.
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { checkSignIn, isMember, onStorageChange, sessionExpired, token } from './data/client';
-import { connection, followable, lostAt, paused } from './data/live';
-import { usePermissions } from './data/permissions';
-import { leaderless, useRead } from './data/read';
+import { connection, followable, paused } from './data/live';
+import { topicsFor, usePermissions } from './data/permissions';
+import { blindSince, leaderless, staleness, useRead } from './data/read';
 import type { Namespace } from './data/types';
 import './frame.css';
 import { openFinder } from './keys';
@@ -17,7 +17,9 @@ import { Action, now, Time } from './parts/small';
 import { settings } from './settings';
 
 function Connection() {
-  const { state, retryAt } = connection.value;
+  const { retryAt } = connection.value;
+  // A stream may stay open although the servers behind the agent are gone.
+  const state = blindSince.value && !leaderless.value ? 'lost' : connection.value.state;
   const wait = Math.ceil((retryAt - now.value) / 1000);
   const words = {
     live: 'live',
@@ -42,11 +44,8 @@ function Connection() {
   );
 }
 
-const LEADER_CHECKED_MS = 10_000;
-
 function NamespaceMenu() {
-  // This read polls because no event reports the loss of the leader.
-  const { data = [] } = useRead<Namespace[]>('/v1/namespaces', {}, { every: LEADER_CHECKED_MS });
+  const { data = [] } = useRead<Namespace[]>('/v1/namespaces');
   const chosen = listNamespace.value || '*';
   if (data.length < 2 && chosen === '*') {
     return null;
@@ -169,10 +168,10 @@ export function Frame({ children }: { children: preact.ComponentChildren }) {
   }, [children]);
   const { label } = settings;
   const { permissions, unknown, missingCapability } = usePermissions();
-  const follows = permissions || unknown ? !missingCapability('read-job') : undefined;
+  const topics = permissions || unknown ? topicsFor(missingCapability).join() : undefined;
   useEffect(() => {
-    followable.value = follows;
-  }, [follows]);
+    followable.value = topics?.split(',').filter(Boolean);
+  }, [topics]);
   return (
     <div class={`frame ${open ? 'open' : ''}`}>
       <a class="skip" href="#main">
@@ -216,14 +215,7 @@ export function Frame({ children }: { children: preact.ComponentChildren }) {
       {open && <button type="button" class="veil" aria-label="Close the navigation" onClick={() => setOpen(false)} />}
       <main id="main" tabIndex={-1} ref={main}>
         <SessionExpiry />
-        {leaderless.value > 0 && (
-          <p class="leaderless" role="status">
-            <span>
-              The cluster has no leader (lost <Time at={leaderless.value} />
-              ). The data shown may be stale, and changes are not possible until a leader is elected.
-            </span>
-          </p>
-        )}
+        <Staleness />
         {children}
       </main>
     </div>
@@ -286,17 +278,22 @@ function SessionExpiry() {
   );
 }
 
-/** Shows the age of the data while disconnected, instead of replacing the data with an error. */
-export function Age({ at, error }: { at: number; error: Error | undefined }) {
-  const lost = connection.value.state === 'lost';
-  if (!(error || lost) || !at) {
+/** Says on every page if its data is not current. The pages keep that data, instead of replacing it with an error. */
+function Staleness() {
+  const stale = staleness.value;
+  if (sessionExpired.value || !(stale || leaderless.value)) {
     return null;
   }
-  // Events kept the data current until the connection was lost.
-  const seconds = Math.max(0, Math.round((now.value - (lost ? Math.max(at, lostAt.value) : at)) / 1000));
   return (
-    <p class="age" role="status">
-      As of {plural(seconds, 'second')} ago: {error?.message ?? 'the agent cannot be reached'}
+    <p class="stale" role="status">
+      {stale && !(leaderless.value && stale.error.message.includes('leader')) ? (
+        `As of ${plural(Math.max(0, Math.round((now.value - stale.at) / 1000)), 'second')} ago: ${stale.error.message}`
+      ) : (
+        <span>
+          The cluster has no leader (lost <Time at={leaderless.value} />
+          ). The data shown may be stale, and changes are not possible until a leader is elected.
+        </span>
+      )}
     </p>
   );
 }

@@ -18,6 +18,17 @@ export const search = computed(() => here.value.searchParams);
 /** Returns a URL parameter, or "" if it is absent. */
 export const param = (name: string): string => search.value.get(name) ?? '';
 
+/** The parameters that name a page's object. All others only choose how it is shown. */
+const NAMING = ['namespace', 'edit', 'copy', 'version', 'like', 'allocation', 'action', 'path', 'policy', 'role'];
+/** These pages stay mounted while the user switches between their tabs. */
+const TABBED = ['job', 'task', 'node', 'server'];
+
+/** Identifies the object in the URL. A page is mounted anew when this changes, so no state outlives its object. */
+export const subject = computed(() => {
+  const { tab, ...rest } = place.value;
+  return JSON.stringify([rest, TABBED.includes(rest.page) || tab, NAMING.map(param)]);
+});
+
 export const href = (target: string): string => settings.path + target;
 
 const RETURN = 'signInReturn';

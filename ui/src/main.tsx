@@ -8,13 +8,14 @@ import './parts/bar';
 import './parts/search';
 import './parts/table';
 import { reloadWhenReachable } from './code';
-import { exchangeOneTimeToken, isMember, signInAsMember } from './data/client';
+import { exchangeOneTimeToken, isMember, sessionExpired, signInAsMember, signOuts } from './data/client';
 import { startLive } from './data/live';
 import { usePermissions } from './data/permissions';
+import { watchCluster } from './data/read';
 import { Finder } from './finder';
 import { Frame } from './frame';
 import { startKeys } from './keys';
-import { param, place, SIGN_IN_FRAGMENT, setParams, takeSignInCode } from './location';
+import { guard, param, place, SIGN_IN_FRAGMENT, setParams, subject, takeSignInCode } from './location';
 import { entryOf } from './navigation';
 import { loadPage } from './pages';
 import { Questions } from './parts/dialog';
@@ -26,6 +27,7 @@ import { applyTheme } from './settings';
 
 interface Shown {
   place: Place;
+  subject: string;
   Page: ComponentType<{ place: Place }>;
 }
 
@@ -47,13 +49,13 @@ function AgentUnreachable({ place: its }: { place: Place }) {
 }
 
 effect(() => {
-  const next = place.value;
+  const next = { place: place.value, subject: subject.value };
   const show = (Body: Shown['Page']) => {
-    if (place.value === next) {
-      shown.value = { place: next, Page: Body };
+    if (place.value === next.place && subject.value === next.subject) {
+      shown.value = { ...next, Page: Body };
     }
   };
-  loadPage(next).then(
+  loadPage(next.place).then(
     (code) => show(code.default),
     async (error: unknown) => {
       show(AgentUnreachable);
@@ -92,9 +94,17 @@ function Guarded({ place: its, Page: Body }: Shown) {
 
 function App() {
   const current = shown.value;
+  // Without a valid token, the page and its data are discarded. One with unsaved input is only hidden.
+  // The settings stay, because an identity provider returns to them.
+  const ended = sessionExpired.value && current?.place.page !== 'settings';
+  const page = current && (!ended || guard.value) && (
+    <div key={`${signOuts.value} ${current.subject}`} class="subject" hidden={ended}>
+      <Guarded {...current} />
+    </div>
+  );
   return (
     <>
-      <Frame>{current && <Guarded {...current} />}</Frame>
+      <Frame>{page}</Frame>
       <Finder />
       <Questions />
       <Notices />
@@ -126,5 +136,6 @@ async function begin(): Promise<void> {
   render(<App />, document.getElementById('app') as HTMLElement);
   // Starting the worker would delay the first render. The stream replays the events from the meantime.
   setTimeout(startLive, LIVE_AFTER_MS);
+  watchCluster();
 }
 void begin();

@@ -70,7 +70,6 @@ const LISTS: Record<string, PageName> = {
   queue: 'queue',
   services: 'services',
   activity: 'activity',
-  pools: 'pools',
   topology: 'topology',
   rebalancing: 'rebalancing',
   notifications: 'notifications',
@@ -122,6 +121,12 @@ function allocationPlace([id = '', ...rest]: string[]): Place {
   return task ? place('task', { id, item: task, tab: what === 'logs' ? 'logs' : '' }) : place('allocation', { id });
 }
 
+/** `new` is the form that creates an object, so an object with that name is at `new/edit`. */
+function objectOrNew(parts: string[]): Partial<Place> {
+  const id = parts.join('/');
+  return id === 'new' ? { item: 'new' } : { id: id === 'new/edit' ? 'new' : id };
+}
+
 /** Parses a percent-encoded path that is relative to the base path. */
 export function parsePath(path: string): Place {
   const parts = path.split('/').filter(Boolean).map(decoded);
@@ -136,6 +141,7 @@ export function parsePath(path: string): Place {
   const monitor = rest.length > 1 && rest.at(-1) === 'monitor';
   const named = { id: (monitor ? rest.slice(0, -1) : rest).join('/'), tab: monitor ? 'monitor' : '' };
   const list = LISTS[area];
+  if (area === 'pools') return place('pools', objectOrNew(rest));
   if (list) {
     return place(list, list === 'services' ? splitId(rest.join('/')) : { id: rest.join('/') });
   }
@@ -174,7 +180,7 @@ export function parsePath(path: string): Place {
         ? place('storage', { tab: first, item: more[0] ?? '', ...splitId(more.slice(1).join('/')) })
         : place('storage', { tab: first || 'volumes', id: first === 'plugins' ? (more[0] ?? '') : more.join('/') });
     case 'administration':
-      return place('administration', { tab: first, id: more.join('/') });
+      return place('administration', { tab: first, ...objectOrNew(more) });
     case 'settings':
       return place('settings', { tab: first });
     default:
@@ -183,6 +189,7 @@ export function parsePath(path: string): Place {
 }
 
 const part = encodeURIComponent;
+const object = (id: string): string => (id === 'new' ? 'new/edit' : part(id));
 /** Matches names that a path would misread as a namespace, several segments, or a dot segment. */
 const NO_PART = /[@/]|^\.\.?$/;
 const query = (values: Record<string, string | undefined>): string => {
@@ -213,11 +220,12 @@ export const to = {
   copy: (id: string, namespace: string): string => `/ui/jobs/run${query({ copy: id, namespace })}`,
   node: (id: string, tab = ''): string => `/ui/clients/${id}${tab ? `/${tab}` : ''}`,
   server: (name: string, tab = ''): string => `/ui/servers/${part(name)}${tab ? `/${tab}` : ''}`,
-  pool: (name: string): string => `/ui/pools/${part(name)}`,
+  pool: (name: string): string => `/ui/pools/${object(name)}`,
   volume: (kind: 'csi' | 'dynamic', id: string, namespace: string): string =>
     `/ui/storage/volumes/${kind}/${part(id)}@${part(namespace)}`,
   plugin: (id: string): string => `/ui/storage/plugins/${part(id)}`,
-  administration: (what: string, id = ''): string => `/ui/administration/${what}${id ? `/${part(id)}` : ''}`,
+  administration: (what: string, id = ''): string => `/ui/administration/${what}${id ? `/${object(id)}` : ''}`,
+  create: (what: string): string => `/ui/administration/${what}/new`,
   service: (name: string, namespace: string): string => `/ui/services/${part(name)}@${part(namespace)}`,
   /** Opens the job's deployments tab with this deployment selected. */
   deployment: (id: string, job: string, namespace: string): string =>

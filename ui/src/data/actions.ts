@@ -3,12 +3,14 @@
 import { href } from '../location';
 import { isFollowed, needsPromotion } from '../logic/deployment';
 import { plural } from '../logic/format';
+import { isArray } from '../logic/job_items';
 import { isLive } from '../logic/rollout';
 import { placementFailure, waitsForStart } from '../logic/status';
 import { ask } from '../parts/dialog';
 import { type Notice, notify } from '../parts/notice';
 import { to } from '../router';
-import { type ApiError, api, isMember, type Options } from './client';
+import { type ApiError, api, isMember, type Options, type WriteOptions, write } from './client';
+import { type JobPlan, planJob } from './job_text';
 import { onChange } from './live';
 import type {
   AllocListStub,
@@ -62,17 +64,17 @@ const whileTrue = <T>(
   },
 });
 
-/** Runs `change` and shows its result. Returns true on success. */
-export async function attempt(
+/** Runs `change` and shows its result, which `done` may describe. Returns true on success. */
+export async function attempt<T>(
   doing: string,
-  done: string,
-  change: () => Promise<unknown>,
+  done: string | ((result: T) => string),
+  change: () => Promise<T>,
   job?: Named,
 ): Promise<boolean> {
   const updateNotice = notify({ tone: 'busy', text: doing, ...(job && about(job)) });
   try {
-    await change();
-    updateNotice({ tone: 'good', text: done, ...(job && linkTo(job)) });
+    const result = await change();
+    updateNotice({ tone: 'good', text: typeof done === 'string' ? done : done(result), ...(job && linkTo(job)) });
     return true;
   } catch (error) {
     updateNotice({ tone: 'bad', text: (error as Error).message });
@@ -111,7 +113,7 @@ export async function followEvaluation(
   id: string,
   doing: string,
   done: string,
-  over?: () => Promise<unknown>,
+  over?: (evaluation: string) => Promise<unknown>,
 ): Promise<void> {
   if (!id) {
     notify({ tone: 'good', text: done, ...about(job) });
@@ -134,7 +136,7 @@ export async function followEvaluation(
     }
     const url = evaluation?.DeploymentID ? `/v1/deployment/${evaluation.DeploymentID}` : '';
     if (!evaluation || !url || !isFollowed((await api<Deployment>(url)).body, evaluation)) {
-      await over?.();
+      await over?.(id);
       updateNotice({ tone: 'good', text: done });
       return;
     }
@@ -161,14 +163,13 @@ export async function followEvaluation(
 async function changeJob(
   job: Named,
   below: string,
-  options: Options,
+  options: WriteOptions,
   doing: string,
   done: string,
-  over?: () => Promise<unknown>,
+  over?: (evaluation: string) => Promise<unknown>,
 ): Promise<boolean> {
   try {
-    const { body } = await api<{ EvalID: string }>(path(job.ID) + below, {
-      method: 'PUT',
+    const { body } = await write<{ EvalID: string }>(path(job.ID) + below, {
       query: { namespace: job.Namespace },
       ...options,
     });
@@ -209,25 +210,53 @@ export async function stopJob(job: Named, running: number, purge = false): Promi
   );
 }
 
+/** Asks before a change runs items again that have succeeded. */
+export const confirmRepeat = async (job: Named, items: number): Promise<boolean> =>
+  items <= 0 ||
+  !!(await ask({
+    title: `Run ${plural(items, 'succeeded item')} of ${job.ID} again?`,
+    effect: 'They have already succeeded, and may overwrite their results.',
+    action: 'Run them again',
+    danger: true,
+  }));
+
+/**
+ * Registers a job unless it has changed since the plan. With `resume`, the steps and items that the plan names keep their
+ * results. Returns false if the user declines.
+ */
+export async function registerPlanned(
+  job: Job,
+  plan: JobPlan,
+  resume: boolean,
+  done: string,
+  Submission?: Partial<JobSubmission>,
+): Promise<boolean> {
+  const named = { ID: job.ID, Namespace: job.Namespace || 'default' };
+  const { SucceededItems = 0, KeptItems = 0 } = (isArray(job) && plan.Resume) || {};
+  if (!(await confirmRepeat(named, SucceededItems - (resume ? KeptItems : 0)))) return false;
+  const { body } = await write<JobRegisterResponse>('/v1/jobs', {
+    query: { namespace: named.Namespace },
+    body: { Job: job, Resume: resume, EnforceIndex: true, JobModifyIndex: plan.JobModifyIndex, Submission },
+  });
+  void followEvaluation(named, body.EvalID, `Starting ${job.ID}`, `${job.ID} ${done}`);
+  return true;
+}
+
+/** Registers a changed copy of a job that the page shows. A batch job continues where it was, unless it had finished. */
+export async function continueJob(job: Job, done: string, submission?: JobSubmission): Promise<boolean> {
+  const plan = await planJob(job);
+  if (plan.JobModifyIndex !== job.JobModifyIndex)
+    throw new Error(`${job.ID} has just been changed; check it and try again`);
+  const isUnfinished = !!plan.Resume && plan.Resume.SucceededItems < plan.Resume.Items;
+  return registerPlanned(job, plan, isUnfinished, done, submission);
+}
+
 /** Registers a stopped job again with its original source, variables and flags. */
-export async function startJob(job: Job): Promise<void> {
-  const query = { namespace: job.Namespace };
-  const submission = await api<JobSubmission>(`${path(job.ID)}/submission`, {
-    query: { ...query, version: job.Version },
-  })
-    .then((response) => response.body)
-    // A job that was submitted as JSON may have no source.
-    .catch(() => undefined);
-  try {
-    const { body } = await api<JobRegisterResponse>('/v1/jobs', {
-      method: 'PUT',
-      query,
-      body: { Job: { ...job, Stop: false }, ...(submission ? { Submission: submission } : {}) },
-    });
-    void followEvaluation(job, body.EvalID, `Starting ${job.ID}`, `${job.ID} was started`);
-  } catch (error) {
-    notify({ tone: 'bad', text: (error as Error).message });
-  }
+export async function startJob(job: Job): Promise<boolean> {
+  const query = { namespace: job.Namespace, version: job.Version };
+  // A job that was submitted as JSON may have no source.
+  const source = await api<JobSubmission>(`${path(job.ID)}/submission`, { query }).catch(() => undefined);
+  return continueJob({ ...job, Stop: false }, 'was started', source?.body);
 }
 
 export async function restartJob(job: Named, running: number): Promise<void> {
@@ -241,8 +270,7 @@ export async function restartJob(job: Named, running: number): Promise<void> {
   }
   const updateNotice = notify({ tone: 'busy', text: `Restarting ${job.ID}`, ...about(job) });
   try {
-    const { body } = await api<JobRestart>(`${path(job.ID)}/restart`, {
-      method: 'PUT',
+    const { body } = await write<JobRestart>(`${path(job.ID)}/restart`, {
       query: { namespace: job.Namespace },
       body: {},
     });
@@ -275,8 +303,7 @@ export async function tryAgain(job: Named): Promise<boolean> {
     return attempt(
       `Retrying ${job.ID}`,
       `${job.ID}: starting the tasks that were waiting to restart`,
-      () =>
-        Promise.all(waiting.map((one) => api(`/v1/client/allocation/${one.ID}/restart`, { method: 'PUT', body: {} }))),
+      () => Promise.all(waiting.map((one) => write(`/v1/client/allocation/${one.ID}/restart`, { body: {} }))),
       job,
     );
   }
@@ -286,17 +313,21 @@ export async function tryAgain(job: Named): Promise<boolean> {
     { body: { JobID: job.ID, EvalOptions: { ForceReschedule: true } } },
     `Retrying ${job.ID}`,
     `${job.ID} was retried`,
+    async (evaluation) => {
+      const placed = await api<AllocListStub[] | null>(`/v1/evaluation/${evaluation}/allocations`, { query });
+      if (!placed.body?.length) throw new Error(`${job.ID} has no failed allocation that can be retried`);
+    },
   );
 }
 
 export const launchNow = (job: Named): Promise<boolean> =>
   changeJob(job, '/periodic/force', {}, `Launching ${job.ID}`, `${job.ID} was launched`);
 
-export const revertJob = (job: Named, version: number): Promise<boolean> =>
+export const revertJob = (job: Named, version: number, from: number): Promise<boolean> =>
   changeJob(
     job,
     '/revert',
-    { body: { JobID: job.ID, JobVersion: version } },
+    { body: { JobID: job.ID, JobVersion: version, EnforcePriorVersion: from } },
     `Reverting ${job.ID} to version ${version}`,
     `${job.ID} was reverted to version ${version}`,
   );
@@ -306,8 +337,7 @@ export const promote = (deployment: Deployment): Promise<boolean> =>
     'Promoting',
     `${deployment.JobID}: the new version is replacing the old one`,
     () =>
-      api(`/v1/deployment/promote/${deployment.ID}`, {
-        method: 'PUT',
+      write(`/v1/deployment/promote/${deployment.ID}`, {
         body: { DeploymentID: deployment.ID, All: true },
       }),
     { ID: deployment.JobID, Namespace: deployment.Namespace },
@@ -327,7 +357,7 @@ export async function restartAlloc(alloc: Alloc, task = ''): Promise<void> {
   });
   if (reply) {
     await attempt(`Restarting ${what}`, `${what} was restarted`, () =>
-      api(`/v1/client/allocation/${alloc.ID}/restart`, { method: 'PUT', body: task ? { TaskName: task } : {} }),
+      write(`/v1/client/allocation/${alloc.ID}/restart`, { body: task ? { TaskName: task } : {} }),
     );
   }
 }
@@ -343,7 +373,7 @@ export async function stopAlloc(alloc: Alloc): Promise<void> {
   if (reply) {
     const url = `/v1/allocation/${alloc.ID}`;
     await attempt(`Stopping ${alloc.Name}`, `${alloc.Name} was stopped`, async () => {
-      await api(`${url}/stop`, { method: 'PUT', query: { no_shutdown_delay: reply.now } });
+      await write(`${url}/stop`, { query: { no_shutdown_delay: reply.now } });
       await blocking<AllocListStub>(url, {}, (one) => !['running', 'pending'].includes(one.ClientStatus));
     });
   }
@@ -351,11 +381,11 @@ export async function stopAlloc(alloc: Alloc): Promise<void> {
 
 export const signalAlloc = (alloc: Alloc, signal: string, task = ''): Promise<boolean> =>
   attempt(`Sending ${signal}`, `${signal} was sent to ${task || alloc.Name}`, () =>
-    api(`/v1/client/allocation/${alloc.ID}/signal`, { method: 'PUT', body: { Signal: signal, Task: task } }),
+    write(`/v1/client/allocation/${alloc.ID}/signal`, { body: { Signal: signal, Task: task } }),
   );
 
 /** Retries uploading a step's output files to the cluster's store, without rerunning the step. */
 export const storeOutputs = (alloc: Alloc): Promise<boolean> =>
   attempt(`Storing the output files of ${alloc.Name}`, `The output files of ${alloc.Name} were stored`, () =>
-    api(`/v1/client/allocation/${alloc.ID}/keep`, { method: 'PUT' }),
+    write(`/v1/client/allocation/${alloc.ID}/keep`),
   );

@@ -1,5 +1,5 @@
 // Requests to the agent's API.
-import { computed, signal } from '@preact/signals';
+import { batch, computed, signal } from '@preact/signals';
 import { param } from '../location';
 import { settings } from '../settings';
 
@@ -32,6 +32,17 @@ export function setToken(secret: string, where: 'tab' | 'browser'): void {
   sessionExpired.value = false;
 }
 
+/** Counts the sign-outs in any tab. Each discards what the page has shown. */
+export const signOuts = signal(0);
+const otherTabs = new BroadcastChannel('sign-out');
+function forgetToken(): void {
+  batch(() => {
+    setToken('', 'browser');
+    ++signOuts.value;
+  });
+}
+otherTabs.onmessage = forgetToken;
+
 /** Adopts another tab's token. Returns true if it differs from the current one. */
 function adoptToken(secret: string): boolean {
   if (!secret || secret === token.value) {
@@ -52,9 +63,12 @@ export function onStorageChange({ key, newValue }: StorageEvent): void {
 /** An error with the server's message. `status` is 0 if no server was reached. */
 export class ApiError extends Error {
   readonly status: number;
-  constructor(status: number, text: string) {
+  /** In a conflict, the index of the stored object. */
+  readonly index: number;
+  constructor(status: number, text: string, index = 0) {
     super(text.trim() || `the agent returned HTTP ${status} with an empty body`);
     this.status = status;
+    this.index = index;
   }
 }
 
@@ -75,12 +89,18 @@ export interface ApiResponse<T> {
 export type Query = Record<string, string | number | boolean | undefined>;
 
 export interface Options {
-  method?: 'GET' | 'PUT' | 'DELETE';
   query?: Query;
+  /** A read with a body, such as a plan or a search, is sent with PUT. */
   body?: unknown;
   signal?: AbortSignal;
   /** Overrides the signed-in user's token. */
   token?: string;
+}
+
+export interface WriteOptions extends Options {
+  method?: 'PUT' | 'DELETE';
+  /** The modify index that the object must still have, or 0 if it must not exist. Otherwise the status is 409. */
+  cas?: number;
 }
 
 export function apiUrl(path: string, query: Query = {}): string {
@@ -93,7 +113,7 @@ export function apiUrl(path: string, query: Query = {}): string {
   return `${settings.path}${path}${text ? `?${text}` : ''}`;
 }
 
-const CHECKED_MS = 10_000;
+const CHECKED_MS = 3000;
 let checkedAt = 0;
 let waits = false;
 /** The token check that is in flight, if any. */
@@ -101,7 +121,7 @@ let checking: Promise<Response | 'none'> | '' = '';
 
 /**
  * Checks whether the token is still valid by reading it, because an invalid token and a missing capability produce the
- * same error. Every denied request triggers a check, but checks are at least ten seconds apart.
+ * same error. Every denied request triggers a check, but checks are at least three seconds apart.
  */
 export async function checkSignIn(): Promise<void> {
   if (sessionExpired.value || waits) {
@@ -146,7 +166,7 @@ function takePrefetched(url: string, secret: string): Promise<Response> | undefi
 }
 
 /** Sends a request and returns the raw response, for files, logs and streams. */
-export async function open(path: string, options: Options = {}): Promise<Response> {
+export async function open(path: string, options: WriteOptions = {}): Promise<Response> {
   if (options.token === undefined) {
     // If the token is invalid, every request would be denied.
     await checking;
@@ -160,7 +180,7 @@ export async function open(path: string, options: Options = {}): Promise<Respons
   let response: Response;
   try {
     const url = apiUrl(path, options.query);
-    const method = options.method ?? 'GET';
+    const method = options.method ?? (options.body === undefined ? 'GET' : 'PUT');
     response = await ((method === 'GET' && takePrefetched(url, secret)) ||
       fetch(url, {
         method,
@@ -182,7 +202,7 @@ export async function open(path: string, options: Options = {}): Promise<Respons
     if (response.status === 403 && secret && secret === token.value) {
       void checkSignIn();
     }
-    throw new ApiError(response.status, await response.text());
+    throw new ApiError(response.status, await response.text(), Number(response.headers.get('X-Nomad-Index')));
   }
   return response;
 }
@@ -201,9 +221,17 @@ export async function api<T>(path: string, options: Options = {}): Promise<ApiRe
   };
 }
 
+/** Sends every change. Return its promise from the handler of an `Action` or a `Form`, which then blocks repeats. */
+export function write<T>(path: string, { cas, ...options }: WriteOptions = {}): Promise<ApiResponse<T>> {
+  const whole: WriteOptions = { method: 'PUT', ...options, query: { ...options.query, cas } };
+  return api<T>(path, whole);
+}
+
+export const randomText = (): string =>
+  Array.from(crypto.getRandomValues(new Uint8Array(20)), (one) => one.toString(16).padStart(2, '0')).join('');
+
 export async function exchangeOneTimeToken(once: string): Promise<void> {
-  const { body } = await api<{ Token: { SecretID: string } }>('/v1/acl/token/onetime/exchange', {
-    method: 'PUT',
+  const { body } = await write<{ Token: { SecretID: string } }>('/v1/acl/token/onetime/exchange', {
     body: { OneTimeSecretID: once },
   });
   setToken(body.Token.SecretID, 'browser');
@@ -212,13 +240,14 @@ export async function exchangeOneTimeToken(once: string): Promise<void> {
 const MEMBER_SESSION = '/v1/submitter/session';
 
 export async function signInAsMember(code: string): Promise<void> {
-  const { body } = await api<{ Token: string }>(MEMBER_SESSION, { method: 'PUT', token: '', body: { Code: code } });
+  const { body } = await write<{ Token: string }>(MEMBER_SESSION, { token: '', body: { Code: code } });
   setToken(body.Token, 'browser');
 }
 
-/** Forgets the token. A member's session also ends on the agent, and this fails if the agent cannot be reached. */
+/** Forgets the token in all tabs. A member's session also ends on the agent, and this fails if the agent cannot be reached. */
 export async function signOut(): Promise<void> {
   const session = isMember.value ? token.value : '';
-  setToken('', 'browser');
-  if (session) await api(MEMBER_SESSION, { method: 'DELETE', token: session });
+  forgetToken();
+  otherTabs.postMessage('');
+  if (session) await write(MEMBER_SESSION, { method: 'DELETE', token: session });
 }

@@ -8,6 +8,7 @@ import { untilVisible, whileVisible } from './visibility';
 
 const TAIL_BYTES = 256 * 1024;
 const EARLIER_BYTES = 2 * 1024 * 1024;
+const OVERLAP_BYTES = 4096;
 const RETRY_MS = 1000;
 
 export class FileFeed {
@@ -16,6 +17,8 @@ export class FileFeed {
   #alloc: string;
   #path: string;
   #reach: LoadedRange;
+  #replaced: () => void;
+  #last = new Uint8Array();
   #stop = new AbortController();
   #earlier = new HistoryLoader<LoadedRange>(
     this.store,
@@ -29,8 +32,9 @@ export class FileFeed {
     this.#first = done;
   });
 
-  /** `size` is the file's current size. */
-  constructor(alloc: string, path: string, size: number) {
+  /** `size` is the file's current size. `replaced` is called when the lines may no longer be those of the file. */
+  constructor(alloc: string, path: string, size: number, replaced: () => void) {
+    this.#replaced = replaced;
     this.#alloc = alloc;
     this.#path = path;
     this.#reach = { number: 0, begin: Math.max(0, size - TAIL_BYTES) };
@@ -65,7 +69,9 @@ export class FileFeed {
 
   /** Streams the file from the offset that `lines` has reached. */
   async #follow(lines: LineReader, signal: AbortSignal): Promise<void> {
-    const query = { path: this.#path, origin: 'start', offset: lines.end, follow: true };
+    // After a break, the last bytes are read again, because the file may have been rewritten meanwhile.
+    let repeated = this.#last;
+    const query = { path: this.#path, origin: 'start', offset: lines.end - repeated.length, follow: true };
     const response = await open(`/v1/client/fs/stream/${this.#alloc}`, { query, signal });
     this.error.value = '';
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
@@ -77,9 +83,17 @@ export class FileFeed {
       if (!piece || piece.done) {
         return;
       }
+      this.store.setLast(0);
       for (const frame of frames.feed(piece.value)) {
+        const data = fromBase64(frame.Data ?? '');
+        if (frame.FileEvent || (frame.Data && repeated.some((byte, at) => byte !== data[at]))) {
+          this.#replaced();
+          return;
+        }
         if (frame.Data) {
-          const found = lines.feed(fromBase64(frame.Data));
+          const found = lines.feed(data.subarray(repeated.length));
+          repeated = new Uint8Array();
+          this.#last = data.slice(-OVERLAP_BYTES);
           // The data starts in the middle of a line, which is loaded later with the preceding chunk.
           if (first && found.length) {
             found.shift();
@@ -90,8 +104,7 @@ export class FileFeed {
           this.store.append(found);
         }
       }
-      const rest = lines.unfinished();
-      this.store.setLast(rest);
+      this.store.setLast(0, lines.unfinished());
     }
   }
 

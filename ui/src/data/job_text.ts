@@ -1,7 +1,8 @@
 // Parses, plans and registers job files.
 import { parseDiagnostics } from '../logic/editing/findings';
+import { EDIT_MARK } from '../logic/editing/variable_values';
 import { ApiError, api } from './client';
-import type { Job, JobPlanResponse, JobRegisterResponse, SpecFinding } from './types';
+import type { Job, JobPlanResponse, JobSubmission, SpecFinding } from './types';
 
 export interface Source {
   text: string;
@@ -32,7 +33,6 @@ export async function parseJob(
   }
   try {
     const { body } = await api<{ Job: Job | null; Findings: SpecFinding[] | null }>('/v1/jobs/parse', {
-      method: 'PUT',
       signal,
       query: { namespace, diagnostics: true },
       body: { JobHCL: text, Variables: variables, Canonicalize: true },
@@ -46,33 +46,32 @@ export async function parseJob(
   }
 }
 
-export async function planJob(job: Job, signal?: AbortSignal): Promise<JobPlanResponse> {
-  const { body } = await api<JobPlanResponse>(`/v1/job/${encodeURIComponent(job.ID)}/plan`, {
-    method: 'PUT',
+/** What a batch job keeps if it is registered with `Resume`. */
+export interface Resume {
+  Steps: string[];
+  KeptSteps: string[];
+  Items: number;
+  SucceededItems: number;
+  KeptItems: number;
+}
+
+/** `Resume` is absent if no result is at stake. */
+export type JobPlan = JobPlanResponse & { Resume?: Resume };
+
+/** Returns true if resuming keeps some results, and leaves something to run. */
+export const canResume = (plan: Resume | undefined): plan is Resume =>
+  !!plan && plan.KeptItems + plan.KeptSteps.length > 0 && plan.Steps.length > 0 && plan.KeptItems !== plan.Items;
+
+export async function planJob(job: Job): Promise<JobPlan> {
+  const { body } = await api<JobPlan>(`/v1/job/${encodeURIComponent(job.ID)}/plan`, {
     query: { namespace: job.Namespace || 'default' },
-    body: { Job: job, Diff: true },
-    ...(signal ? { signal } : {}),
+    body: { Job: job, Diff: true, Resume: true },
   });
   return body;
 }
 
-/** Registers a job, and fails if it changed after the plan. With `resume`, unchanged steps keep their results. */
-export async function registerPlanned(
-  job: Job,
-  source: Source,
-  index: number,
-  resume = false,
-): Promise<JobRegisterResponse> {
-  const { body } = await api<JobRegisterResponse>('/v1/jobs', {
-    method: 'PUT',
-    query: { namespace: job.Namespace || 'default' },
-    body: {
-      Job: job,
-      ...(resume && { Resume: true }),
-      EnforceIndex: true,
-      JobModifyIndex: index,
-      Submission: { Source: source.text, Format: isJson(source.text) ? 'json' : 'hcl2', Variables: source.variables },
-    },
-  });
-  return body;
-}
+export const submissionOf = ({ text, variables }: Source, isEdit: boolean): Partial<JobSubmission> => ({
+  Source: text,
+  Format: isJson(text) ? 'json' : 'hcl2',
+  Variables: (isEdit ? EDIT_MARK : '') + variables,
+});

@@ -1,11 +1,10 @@
 // Delivers cluster events to pages. A hidden tab disconnects after a delay, and catches up when it is visible.
-import { effect, signal } from '@preact/signals';
+import { computed, effect, signal } from '@preact/signals';
 import { param } from '../location';
 import { settings } from '../settings';
 import { trustedScript } from '../trusted';
 import { sessionExpired, token } from './client';
-import { type Change, LiveStream, type StreamMessage } from './live_stream';
-import type { Subscription } from './live_worker';
+import { type Change, LiveStream, type StreamMessage, type Subscription } from './live_stream';
 import workerUrl from './live_worker?sharedworker&url';
 import { HIDDEN_MAX_MS } from './visibility';
 
@@ -15,10 +14,8 @@ export const connection = signal<Extract<StreamMessage, { kind: 'state' }>>({
   again: false,
   retryAt: 0,
 });
-/** The time at which the current outage started. */
-export const lostAt = signal(0);
-/** Whether the token may subscribe to events, or undefined until that is known. */
-export const followable = signal<boolean | undefined>(undefined);
+/** The topics that the token may follow, or undefined until that is known. */
+export const followable = signal<string[] | undefined>(undefined);
 /** True while the user has paused live updates. */
 export const paused = signal(false);
 
@@ -40,9 +37,6 @@ function onMessage(update: StreamMessage): void {
     notifyListeners(update.changes);
     return;
   }
-  if (update.state === 'lost' && connection.value.state !== 'lost') {
-    lostAt.value = Date.now();
-  }
   connection.value = update;
   if (update.again) {
     notifyListeners('everything');
@@ -57,7 +51,7 @@ function subscribe(next: Subscription | undefined): void {
     return;
   }
   own?.close();
-  own = next && new LiveStream(next.base, next.token, next.region, onMessage);
+  own = next && new LiveStream(next, onMessage);
 }
 
 export function startLive(): void {
@@ -87,13 +81,11 @@ export function startLive(): void {
   addEventListener('pageshow', () => {
     awake.value = true;
   });
-  const region = () => param('region');
+  const region = computed(() => param('region'));
   effect(() => {
-    const asks = followable.value && !sessionExpired.value;
-    if (asks === false || sessionExpired.value)
-      onMessage({ kind: 'state', state: 'refused', again: false, retryAt: 0 });
-    subscribe(
-      awake.value && asks ? { base: location.origin + settings.path, token: token.value, region: region() } : undefined,
-    );
+    const topics = sessionExpired.value ? [] : followable.value;
+    if (topics?.length === 0) onMessage({ kind: 'state', state: 'refused', again: false, retryAt: 0 });
+    const base = location.origin + settings.path;
+    subscribe(awake.value && topics?.length ? { base, token: token.value, region: region.value, topics } : undefined);
   });
 }

@@ -28,9 +28,13 @@ const REPLAY_INDEXES = 200;
 const PAUSE_MIN_MS = 500;
 const PAUSE_MAX_MS = 15_000;
 
-// All topics are tried first, and then the subset that a restricted token may read.
-const ALL = ['Job', 'Allocation', 'Evaluation', 'Deployment', 'Service', 'Run', 'Node', 'NodePool'];
-const OF_NAMESPACES = ALL.slice(0, 6);
+export interface Subscription {
+  base: string;
+  token: string;
+  region: string;
+  /** The servers reject the whole stream if the token may not read one of these. */
+  topics: string[];
+}
 
 interface Line {
   Events?: { Topic: string; Key: string; Namespace: string; FilterKeys: string[] | null }[];
@@ -38,15 +42,11 @@ interface Line {
 
 export class LiveStream {
   #stop = new AbortController();
-  #base: string;
-  #token: string;
-  #region: string;
+  #of: Subscription;
   #emit: (update: StreamMessage) => void;
 
-  constructor(base: string, token: string, region: string, emit: (update: StreamMessage) => void) {
-    this.#base = base;
-    this.#token = token;
-    this.#region = region;
+  constructor(of: Subscription, emit: (update: StreamMessage) => void) {
+    this.#of = of;
     this.#emit = emit;
     void this.#run();
   }
@@ -56,9 +56,10 @@ export class LiveStream {
   }
 
   #request(path: string, query: URLSearchParams, signal: AbortSignal): Promise<Response> {
-    if (this.#region) query.set('region', this.#region);
-    return fetch(`${this.#base}/v1/${path}?${query}`, {
-      headers: this.#token ? { 'X-Nomad-Token': this.#token } : {},
+    const { base, token, region } = this.#of;
+    if (region) query.set('region', region);
+    return fetch(`${base}/v1/${path}?${query}`, {
+      headers: token ? { 'X-Nomad-Token': token } : {},
       cache: 'no-store',
       signal,
     });
@@ -74,7 +75,6 @@ export class LiveStream {
   }
 
   async #run(): Promise<void> {
-    let topics = ALL;
     let pause = PAUSE_MIN_MS;
     let missed = false;
     while (!this.#stop.signal.aborted) {
@@ -85,16 +85,12 @@ export class LiveStream {
         const query = new URLSearchParams([
           ['namespace', '*'],
           ['payload', 'false'],
-          ...topics.map((one) => ['topic', one]),
+          ...this.#of.topics.map((one) => ['topic', one]),
         ]);
         const from = await this.#latest(signal);
         if (from && from > REPLAY_INDEXES) query.set('index', String(from - REPLAY_INDEXES));
         // Skip the request if there is no leader, because it would block.
         const response = from === undefined ? undefined : await this.#request('event/stream', query, signal);
-        if (response?.status === 403 && topics === ALL) {
-          topics = OF_NAMESPACES;
-          continue;
-        }
         if (!response?.ok || !response.body) {
           // The stream is denied, disabled or has no leader, so pages poll instead. Retry later, because permissions
           // can change.

@@ -1,12 +1,5 @@
 // Shares one event stream among all tabs, because a browser allows only six connections per host.
-import { LiveStream, type StreamMessage } from './live_stream';
-
-/** A tab's subscription. A hidden or closed tab sends `undefined` instead. */
-export interface Subscription {
-  base: string;
-  token: string;
-  region: string;
-}
+import { LiveStream, type StreamMessage, type Subscription } from './live_stream';
 
 interface Shared {
   stream: LiveStream;
@@ -30,14 +23,14 @@ function leave(port: MessagePort): void {
 }
 
 function join(port: MessagePort, subscription: Subscription): void {
-  const key = JSON.stringify([subscription.base, subscription.token, subscription.region]);
+  const key = JSON.stringify(subscription);
   let shared = streams.get(key);
   if (!shared) {
     const ports = new Set<MessagePort>();
     const made: Shared = {
       ports,
       state: undefined,
-      stream: new LiveStream(subscription.base, subscription.token, subscription.region, (update) => {
+      stream: new LiveStream(subscription, (update) => {
         if (update.kind === 'state') {
           made.state = { ...update, again: false };
         }
@@ -59,6 +52,7 @@ function join(port: MessagePort, subscription: Subscription): void {
 addEventListener('connect', (event) => {
   const port = (event as MessageEvent).ports[0];
   if (port) {
+    // A hidden or closed tab sends `undefined`.
     port.onmessage = (message: MessageEvent<Subscription | undefined>) => {
       leave(port);
       if (message.data) {

@@ -1,10 +1,18 @@
 // Loads task logs into a log view: the newest lines first, then new lines, and earlier lines on demand.
 import { signal } from '@preact/signals';
-import { time } from '../logic/format';
+import { plural, time } from '../logic/format';
 import { HistoryLoader, type LoadedRange } from '../logic/logs/earlier';
-import { type Frame, FrameReader, fromBase64, LineReader, type LogLine, restOfLine } from '../logic/logs/log_lines';
+import {
+  type Frame,
+  FrameReader,
+  fromBase64,
+  LineReader,
+  type LogLine,
+  logProblem,
+  restOfLine,
+} from '../logic/logs/log_lines';
 import { LogStore } from '../logic/logs/log_store';
-import { ApiError, api, isMember, open } from './client';
+import { ApiError, api, isMember, open, type Query } from './client';
 import type { AllocFileInfo } from './types';
 import { untilVisible, whileVisible } from './visibility';
 
@@ -18,6 +26,10 @@ export interface LogRequest {
   type: string;
   /** Returns the sort key for a source's existing output, in ascending order. */
   orderOf?: (source: LogSource) => number;
+  /** Returns a value that changes when a job that has ended may run again. */
+  revision?: () => string;
+  /** A regular expression. The servers then search all logs once, and send only the matching lines. */
+  search?: string;
 }
 
 export interface LogSource {
@@ -48,20 +60,49 @@ const TAIL_BYTES = 128 * 1024;
 const TAIL_BYTES_OF_MANY = 24 * 1024;
 const EARLIER_BYTES = 2 * 1024 * 1024;
 const RETRY_MS = 1000;
+const REASONS_MAX = 2;
 /** A log that returns nothing within this time is considered empty. */
 const FIRST_LINES_MS = 1000;
 /** The maximum number of streams whose modification time is requested. */
 const TIMED_MAX = 32;
-/** Larger logs must be downloaded with the CLI. */
-export const SAVE_MAX = 256 * 1024 * 1024;
 
+const pause = () => new Promise((done) => setTimeout(done, RETRY_MS));
 const fileNumber = (name: string): number => Number(/\.(\d+)$/.exec(name)?.[1] ?? 0);
+
+/** Opens the logs, and returns their frames as they arrive. */
+export async function readFrames(
+  request: LogRequest,
+  more: Query,
+  signal: AbortSignal,
+): Promise<AsyncIterable<Frame[]>> {
+  const { job, namespace, alloc, task, type } = request;
+  const isOne = alloc && task && type;
+  const path = isOne ? `/v1/client/fs/logs/${alloc}` : `/v1/job/${encodeURIComponent(job)}/logs`;
+  const response = await open(path, { query: { namespace, alloc, task, type, ...more }, signal });
+  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+  const of = isOne ? { AllocID: alloc, Task: task, Type: type } : {};
+  return (async function* () {
+    const frames = new FrameReader();
+    for (let piece = await reader?.read(); piece && !piece.done; piece = await reader?.read()) {
+      yield frames.feed(piece.value).map((frame) => ({ ...of, ...frame }));
+    }
+  })();
+}
+
+export function describeUnread(unread: Map<string, string>): string {
+  const reasons = [...new Set([...unread.values()].map(logProblem))].slice(0, REASONS_MAX).join('; ');
+  return reasons && `The output of ${plural(unread.size, 'instance')} is missing: ${reasons}.`;
+}
 
 export class LogFeed {
   readonly store = new LogStore();
   readonly sources = signal<LogSource[]>([]);
   readonly state = signal<'reading' | 'following' | 'ended' | 'lost'>('reading');
   readonly error = signal('');
+  /** True if the job has more streams than can be followed at once. */
+  readonly isPartial = signal(false);
+  /** The allocations whose output could not be read, with the reason. */
+  readonly unread = signal(new Map<string, string>());
   /** The indexes of hidden sources, whose earlier lines are not loaded. */
   hidden = new Set<number>();
   #request: LogRequest;
@@ -85,11 +126,16 @@ export class LogFeed {
 
   constructor(request: LogRequest) {
     this.#request = request;
-    void this.#run();
+    void this.#run().finally(this.#begin);
   }
 
   stop(): void {
     this.#stop.abort();
+  }
+
+  /** Says which output is missing, or returns "". */
+  get missing(): string {
+    return this.error.value || describeUnread(this.unread.value);
   }
 
   /** Appends an event marker to the log. */
@@ -103,17 +149,21 @@ export class LogFeed {
       // A reconnection may find a gap, which discards the earlier lines.
       await this.store.waitForCapacity(stop, this.#connections > 0);
       const lease = await whileVisible(stop);
+      const { revision } = this.#request;
+      const before = revision?.();
       try {
         await this.#follow(lease.signal);
         this.state.value = 'ended';
-        return;
+        if (!revision) return;
+        lease.end();
+        while (revision() === before && !stop.aborted) await pause();
       } catch (error) {
         if (lease.signal.aborted) {
           lease.end();
           await untilVisible(stop);
           continue;
         }
-        this.error.value = (error as Error).message;
+        this.error.value = logProblem((error as Error).message);
         this.state.value = error instanceof ApiError && error.status >= 400 && error.status < 500 ? 'ended' : 'lost';
         if (this.state.value === 'ended') {
           return;
@@ -121,62 +171,55 @@ export class LogFeed {
       } finally {
         lease.end();
       }
-      await new Promise((done) => setTimeout(done, RETRY_MS));
+      await pause();
     }
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
-    const { job, namespace, alloc, task, type } = this.#request;
+    const { alloc, search } = this.#request;
+    // A search that was interrupted starts again.
+    if (search) for (const one of this.#streams.values()) this.store.drop(one.number);
+    if (search) this.#streams.clear();
     ++this.#connections;
-    const offset = alloc ? TAIL_BYTES : TAIL_BYTES_OF_MANY;
-    const query = { namespace, alloc, task, type, follow: true, origin: 'end', offset };
-    let answers: [Response, Partial<Frame>][];
-    if (alloc && task && type) {
-      answers = [
-        [await open(`/v1/client/fs/logs/${alloc}`, { query, signal }), { AllocID: alloc, Task: task, Type: type }],
-      ];
-    } else {
-      answers = [[await open(`/v1/job/${encodeURIComponent(job)}/logs`, { query, signal }), {}]];
-    }
+    const tail = { follow: true, origin: 'end', offset: alloc ? TAIL_BYTES : TAIL_BYTES_OF_MANY };
+    const pieces = await readFrames(this.#request, search ? { search } : tail, signal);
     this.state.value = 'following';
     this.error.value = '';
+    this.unread.value = new Map();
     setTimeout(() => {
-      this.#begin();
+      if (!search) this.#begin();
       this.#opening = false;
     }, FIRST_LINES_MS);
-    await Promise.all(answers.map(([response, of]) => this.#read(response, of, signal)));
-  }
-
-  async #read(response: Response, of: Partial<Frame>, signal: AbortSignal): Promise<void> {
-    const frames = new FrameReader();
-    const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-    for (;;) {
-      await this.store.waitForCapacity(signal);
-      const piece = await reader?.read();
-      if (!piece || piece.done) {
-        return;
-      }
+    for await (const frames of pieces) {
       const lines: LogLine[] = [];
-      for (const frame of frames.feed(piece.value)) {
-        this.#take({ ...of, ...frame }, lines);
-      }
+      const touched = new Set<Stream>();
+      for (const frame of frames) this.#take(frame, lines, touched);
       this.store.append(lines);
+      for (const one of touched) this.store.setLast(one.number, one.reader.unfinished());
+      if (this.sources.value.length !== this.#streams.size) this.sources.value = [...this.#streams.values()];
+      await this.store.waitForCapacity(signal);
     }
   }
 
-  #take(frame: Frame, lines: LogLine[]): void {
+  #take(frame: Frame, lines: LogLine[], touched: Set<Stream>): void {
     const { AllocID: alloc = '', Task: task = '', Type: type = '' } = frame;
-    if (frame.Error) {
-      lines.push({ source: -1, at: -1, text: `${task} ${type}: ${frame.Error}`, event: true });
+    if (frame.StreamLimit) this.isPartial.value = true;
+    if (frame.Error || (frame.Data && this.unread.value.has(alloc))) {
+      const unread = new Map(this.unread.value).set(alloc, frame.Error ?? '');
+      if (!frame.Error) unread.delete(alloc);
+      this.unread.value = unread;
     }
     if (!frame.Data || (this.#request.alloc && alloc !== this.#request.alloc)) {
       return;
     }
     let data = fromBase64(frame.Data);
     const key = `${alloc}/${task}/${type}`;
-    const end = fileNumber(frame.File ?? '') * FILE + (frame.Offset ?? 0);
-    const begin = end - data.length;
     let stream = this.#streams.get(key);
+    // Matching lines have no position in their files.
+    const end = this.#request.search
+      ? (stream?.seen ?? 0) + data.length
+      : fileNumber(frame.File ?? '') * FILE + (frame.Offset ?? 0);
+    const begin = end - data.length;
     // If more was written during an outage than the new connection returns, earlier lines are reloaded on demand.
     const reset = stream && stream.connection !== this.#connections && isGap(stream.seen, begin);
     const live = !!stream && !reset && !this.#opening;
@@ -198,9 +241,9 @@ export class LogFeed {
       stream = { alloc, task, type, number, reader, begin: from, seen: from, connection, order, written };
       this.#streams.set(key, stream);
       const other = this.#streams.get(`${alloc}/${task}/${type === 'stdout' ? 'stderr' : 'stdout'}`);
-      if (other && this.#opening && this.#streams.size <= TIMED_MAX) void this.#sort([other, stream]);
-      this.sources.value = [...this.#streams.values()];
-      this.#begin();
+      if (other && this.#opening && !this.#request.search && this.#streams.size <= TIMED_MAX)
+        void this.#sort([other, stream]);
+      if (!this.#request.search) this.#begin();
       if (from > 0) this.#earlier.more();
     } else if (begin < stream.seen) {
       data = data.subarray(Math.min(data.length, stream.seen - begin));
@@ -208,12 +251,14 @@ export class LogFeed {
     stream.reader.at(end - data.length);
     stream.seen = Math.max(stream.seen, end);
     stream.connection = this.#connections;
+    this.store.setLast(stream.number);
     const found = stream.reader.feed(data);
     if (live) for (const line of found) line.live = true;
     // The output of a terminated instance may arrive late.
     if (this.#opening || (stream.order > 0 && stream.order < this.#opened))
       this.store.insert(found, this.#below(stream));
-    else lines.push(...found);
+    else for (const line of found) lines.push(line);
+    touched.add(stream);
   }
 
   /** Returns the streams that sort after this one. */
@@ -244,7 +289,7 @@ export class LogFeed {
    */
   async earlier(everything: boolean, search?: RegExp): Promise<void> {
     await this.#begun;
-    await this.#earlier.read(everything, search);
+    if (!this.#request.search) await this.#earlier.read(everything, search);
   }
 
   async #readBefore(stream: Stream): Promise<LogLine[]> {
@@ -276,7 +321,8 @@ export class LogFeed {
   /** Reads a log without a file listing, such as a retained one, in one request. */
   async #readRetained(stream: Stream): Promise<LogLine[]> {
     const bytes = new Uint8Array(await (await readFullLog(stream)).arrayBuffer());
-    const lines = new LineReader(stream.number, 0).feed(bytes);
+    const reader = new LineReader(stream.number, 0);
+    const lines = reader.feed(bytes).concat(reader.unfinished() ?? []);
     const here = this.store.lines.filter((one) => one.source === stream.number).length;
     stream.begin = 0;
     return lines.slice(0, Math.max(0, lines.length - here));
@@ -323,16 +369,7 @@ async function firstBytes(response: Response, count: number): Promise<Uint8Array
   return out.subarray(0, Math.min(at, count));
 }
 
-/** Returns the total size of a log, or undefined if the token cannot list files. */
-export async function logSize(source: LogSource): Promise<number | undefined> {
-  try {
-    return (await logFiles(source)).reduce((sum, one) => sum + one.size, 0);
-  } catch {
-    return undefined;
-  }
-}
-
-export async function readFullLog(source: LogSource): Promise<Blob> {
+async function readFullLog(source: LogSource): Promise<Blob> {
   const query = { task: source.task, type: source.type, origin: 'start', plain: true };
   return (await open(`/v1/client/fs/logs/${source.alloc}`, { query })).blob();
 }

@@ -2,7 +2,7 @@
 import { plural } from '../logic/format';
 import { ask } from '../parts/dialog';
 import { attempt } from './actions';
-import { api } from './client';
+import { api, write } from './client';
 
 interface Named {
   ID: string;
@@ -63,7 +63,7 @@ export async function drainNodes(nodes: Named[]): Promise<void> {
     await attempt(`Draining ${names(nodes)}`, `${names(nodes)}: allocations are migrating`, () =>
       Promise.all(
         nodes.map((one) =>
-          api(`/v1/node/${one.ID}/drain`, { method: 'PUT', body: { NodeID: one.ID, DrainSpec, MarkEligible: false } }),
+          write(`/v1/node/${one.ID}/drain`, { body: { NodeID: one.ID, DrainSpec, MarkEligible: false } }),
         ),
       ),
     );
@@ -72,7 +72,7 @@ export async function drainNodes(nodes: Named[]): Promise<void> {
 
 export const stopDrain = (node: Named): Promise<boolean> =>
   attempt(`Stopping the drain of ${node.Name}`, `${node.Name} stays in service`, () =>
-    api(`/v1/node/${node.ID}/drain`, { method: 'PUT', body: { NodeID: node.ID, DrainSpec: null, MarkEligible: true } }),
+    write(`/v1/node/${node.ID}/drain`, { body: { NodeID: node.ID, DrainSpec: null, MarkEligible: true } }),
   );
 
 export const setEligible = (nodes: Named[], eligible: boolean): Promise<boolean> =>
@@ -82,8 +82,7 @@ export const setEligible = (nodes: Named[], eligible: boolean): Promise<boolean>
     () =>
       Promise.all(
         nodes.map((one) =>
-          api(`/v1/node/${one.ID}/eligibility`, {
-            method: 'PUT',
+          write(`/v1/node/${one.ID}/eligibility`, {
             body: { NodeID: one.ID, Eligibility: eligible ? 'eligible' : 'ineligible' },
           }),
         ),

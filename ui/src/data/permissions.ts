@@ -57,6 +57,13 @@ export function capabilityCheck(permissions: TokenPermissions | undefined): Capa
   };
 }
 
+/** Returns the event topics that the token may follow. Reads that depend on any other topic poll. */
+export const topicsFor = (missingCapability: CapabilityCheck): string[] => [
+  ...(missingCapability('read-job') ? [] : ['Job', 'Allocation', 'Evaluation', 'Deployment', 'Service', 'Run']),
+  ...(missingCapability('node:read') ? [] : ['Node']),
+  ...(missingCapability('management') ? [] : ['NodePool']),
+];
+
 /** Returns a namespace in which the token has the capability, preferring `wanted`. */
 export function namespaceFor(
   permissions: TokenPermissions | undefined,
@@ -98,11 +105,7 @@ interface PermissionState {
 }
 
 export function usePermissions(): PermissionState {
-  const { data, error } = useRead<TokenPermissions>(
-    '/v1/acl/rights',
-    {},
-    { topics: ['ACLToken', 'ACLPolicy', 'ACLRole'] },
-  );
+  const { data, error } = useRead<TokenPermissions>('/v1/acl/rights');
   const missingCapability = capabilityCheck(data);
   const settled = !!data || !!error;
   return {

@@ -1,8 +1,9 @@
 // Cached reads. Pages get cached data immediately, and relevant events refresh it.
-import { type Signal, signal } from '@preact/signals';
+import { computed, effect, type Signal, signal } from '@preact/signals';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
-import { ApiError, type ApiResponse, api, type Query, token } from './client';
-import { connection, onChange, paused } from './live';
+import { guard } from '../location';
+import { ApiError, type ApiResponse, api, type Query, sessionExpired, signOuts, token } from './client';
+import { connection, followable, onChange, paused } from './live';
 import type { Change } from './live_stream';
 
 export interface CacheEntry<T> {
@@ -23,7 +24,7 @@ export interface RefreshOptions {
   every?: number;
   /** Discards the previous data when the query changes, because the query then names a different object. */
   reset?: boolean;
-  /** Ignores data cached before this time (ms), for pages that do not update after loading. */
+  /** Ignores data cached before this time (ms), and never polls, for pages that do not update after loading. */
   since?: number;
 }
 
@@ -34,30 +35,67 @@ const SLOW_FACTOR = 3;
 const BETWEEN_MAX_MS = 15_000;
 /** The time at which the cluster lost its leader (ms), or 0. Reads may be stale while there is no leader. */
 export const leaderless = signal(0);
-const NO_LEADER = 'No cluster leader';
-/** A slower request may be waiting for a leader. */
-const LEADER_WAIT_MS = 2000;
+/** Set while no server responds. `at` is the time of the last response. */
+const outage = signal<{ at: number; error: Error } | undefined>(undefined);
+/** The mounted reads that show older data, because their last refresh failed. */
+const failing = signal<CachedRead<unknown>[]>([]);
+/** The time and the cause, if a page shows data that is not current. */
+export const staleness = computed(() => {
+  const [oldest] = failing.value.map((one) => one.known.value).sort((a, b) => a.at - b.at);
+  return outage.value ?? (oldest?.error && { at: oldest.at, error: oldest.error });
+});
+/** The time since which nothing is known about the cluster's health, or 0. */
+export const blindSince = computed(() => leaderless.value || (outage.value?.at ?? 0));
 
+// Together, these bound the time in which an outage goes unnoticed.
+const CHECKED_MS = 3000;
+const CHECK_TIMEOUT_MS = 5000;
+
+let answeredAt = Date.now();
 let asking: Promise<void> | undefined;
 function findLeader(): Promise<void> {
-  asking ??= api('/v1/namespaces', { query: { stale: true } })
-    .then(({ hasLeader, lastContactMs }) => {
-      leaderless.value = hasLeader ? 0 : leaderless.value || Date.now() - lastContactMs;
-    })
-    // The pending read reports its own error.
-    .catch(() => undefined)
+  asking ??= api('/v1/namespaces', { query: { stale: true }, signal: AbortSignal.timeout(CHECK_TIMEOUT_MS) })
+    .then(
+      ({ hasLeader, lastContactMs }) => {
+        leaderless.value = hasLeader ? 0 : leaderless.value || Date.now() - lastContactMs;
+      },
+      (error: ApiError) => {
+        if (error.status !== 403) throw error;
+      },
+    )
+    .then(
+      () => {
+        answeredAt = Date.now();
+        if (outage.value) refreshAll();
+        outage.value = undefined;
+      },
+      (error: Error) => {
+        outage.value = { at: answeredAt, error: error instanceof ApiError ? error : new Error('no server responds') };
+      },
+    )
     .finally(() => {
       asking = undefined;
     });
   return asking;
 }
 
-/** The polling interval if there is no event stream. */
+/** Keeps checking for a leader and for the token's validity, because no event reports their loss. */
+export function watchCluster(): void {
+  const check = () => document.hidden || findLeader();
+  setInterval(check, CHECKED_MS);
+  document.addEventListener('visibilitychange', check);
+}
+
+/** The polling intervals of a read whose events do not arrive, and of one that has no events. */
 const WITHOUT_STREAM_MS = 5000;
+const WITHOUT_EVENTS_MS = 30_000;
 const KEPT_MAX = 60;
 
+const NOTHING = { data: undefined, response: undefined, error: undefined, at: 0 };
+const isFinal = (error: ApiError | undefined): boolean => error?.status === 403 || error?.status === 404;
+
 class CachedRead<T> {
-  readonly known: Signal<CacheEntry<T>> = signal({ data: undefined, response: undefined, error: undefined, at: 0 });
+  readonly known: Signal<CacheEntry<T>> = signal(NOTHING);
   readonly path: string;
   readonly query: Query;
   readonly follow: RefreshOptions;
@@ -100,6 +138,7 @@ class CachedRead<T> {
       this.#running?.abort();
       this.#running = undefined;
       this.#wanted = false;
+      this.#report();
     }
   }
 
@@ -139,7 +178,6 @@ class CachedRead<T> {
     this.#running = running;
     const begun = Date.now();
     const stale = leaderless.value > 0;
-    const slow = setTimeout(() => void findLeader(), LEADER_WAIT_MS);
     try {
       const query = stale ? { ...this.query, stale } : this.query;
       const response = await api<T>(this.path, { query, signal: running.signal });
@@ -148,32 +186,47 @@ class CachedRead<T> {
       }
       this.known.value = { data: response.body, response, error: undefined, at: Date.now() };
     } catch (error) {
-      if (!stale && (error as Error).message.includes(NO_LEADER)) {
-        await findLeader();
-      }
       if (running.signal.aborted) {
         return;
       }
       const reported = error instanceof ApiError ? error : new ApiError(0, String(error));
-      this.known.value = { ...this.known.value, error: reported };
-    } finally {
-      clearTimeout(slow);
+      // What is deleted or forbidden must disappear, but a form with unsaved input needs its object.
+      const keeps = !isFinal(reported) || guard.peek();
+      this.known.value = { ...(keeps ? this.known.value : NOTHING), error: reported };
     }
+    this.#report();
     this.#running = undefined;
     const took = Date.now() - begun;
     this.#earliest = begun + took + Math.min(BETWEEN_MAX_MS, Math.max(BETWEEN_MIN_MS - took, took * SLOW_FACTOR));
-    const status = this.known.value.error?.status;
-    // A 403 or 404 is not retried until an event arrives.
-    const failed = stale || (status !== undefined && status !== 403 && status !== 404);
-    const gone = status === 403 || status === 404;
+    const { error } = this.known.value;
     if (this.#wanted) {
       this.#wanted = false;
       this.refresh();
-    } else if (this.follow.every && !gone) {
+    } else if (this.follow.every && !isFinal(error)) {
       this.#later(Math.max(this.follow.every, this.#earliest - Date.now()));
-    } else if (failed || (this.follow.topics && connection.value.state === 'refused')) {
+    } else if (stale || (error && !isFinal(error))) {
       this.#later(WITHOUT_STREAM_MS);
+    } else if (this.follow.topics) {
+      this.#pollUnlessFollowed(this.follow.topics);
+    } else if (!this.follow.since) {
+      this.#later(WITHOUT_EVENTS_MS);
     }
+  }
+
+  #pollUnlessFollowed(topics: string[]): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      const follows = connection.value.state === 'live' && topics.every((one) => followable.value?.includes(one));
+      if (follows) this.#pollUnlessFollowed(topics);
+      else this.refresh();
+    }, WITHOUT_STREAM_MS);
+  }
+
+  #report(): void {
+    const { data, error } = this.known.value;
+    const others = failing.peek().filter((one) => one !== this);
+    const fails = this.used && data !== undefined && !!error;
+    if (fails || others.length < failing.peek().length) failing.value = fails ? [...others, this] : others;
   }
 
   #later(ms: number): void {
@@ -185,12 +238,12 @@ class CachedRead<T> {
 // Entries outlive their page, so that navigating back is instant.
 const readings = new Map<string, CachedRead<unknown>>();
 
-leaderless.subscribe((since) => {
-  for (const one of readings.values()) one.refresh(true, since > 0);
-});
-// The event stream closes when the leader is lost, and reopens after an election.
-connection.subscribe(({ state }) => {
-  if (state === 'refused' || leaderless.peek()) void findLeader();
+function refreshAll(reset = false): void {
+  for (const one of readings.values()) one.refresh(true, reset);
+}
+leaderless.subscribe((since) => refreshAll(since > 0));
+effect(() => {
+  if (signOuts.value + Number(sessionExpired.value) > 0) readings.clear();
 });
 
 function reading<T>(path: string, query: Query, follow: RefreshOptions): CachedRead<T> {

@@ -1,11 +1,11 @@
 // Reads and controls workflow runs.
 
+import { plural } from '../logic/format';
 import { opensOnItems } from '../logic/job_items';
 import type { Run, Step } from '../logic/runs/steps';
 import { ask } from '../parts/dialog';
-import { notify } from '../parts/notice';
 import { attempt } from './actions';
-import { api } from './client';
+import { write } from './client';
 import { useRead } from './read';
 import type { Job } from './types';
 
@@ -28,33 +28,41 @@ export const isBroken = (step: Step): boolean => ['failed', 'unreached', 'stoppe
 type Named = Pick<Job, 'ID' | 'Namespace'>;
 
 const change = (job: Named, what: string, body: object = {}) =>
-  api<{ Steps: string[] | null; Kept: string[] | null }>(`${path(job)}/${what}`, {
-    method: 'PUT',
-    query: { namespace: job.Namespace },
-    body,
-  });
+  write<Rerun>(`${path(job)}/${what}`, { query: { namespace: job.Namespace }, body });
 
-/** Reruns from a step, or all failed steps by default. The confirmation lists the affected steps. */
-export async function runAgain(job: Job, step?: Step | 'all', only = false): Promise<void> {
-  const unsuccessful = { KeepSucceeded: opensOnItems(job) };
-  const request = step === 'all' ? { All: true } : step ? { Steps: [step.Name], Only: only } : unsuccessful;
-  try {
-    const { body } = await change(job, 'again', { ...request, DryRun: true });
-    const kept = body.Kept?.length ? ` The results of ${body.Kept.join(', ')} are kept.` : '';
-    const items = `Runs ${step === 'all' ? 'every item' : 'the items that have not succeeded'} again.`;
-    const reply = await ask({
-      title: !step
-        ? `Rerun the failed ${opensOnItems(job) ? 'items' : 'steps'}?`
-        : `Run ${step === 'all' ? 'everything' : step.Name} again?`,
-      effect: opensOnItems(job) && typeof step !== 'object' ? items : `Runs ${(body.Steps ?? []).join(', ')}.${kept}`,
-      action: 'Run again',
-    });
-    if (reply) {
-      await attempt(`Running ${job.ID} again`, `${job.ID} is running again`, () => change(job, 'again', request));
-    }
-  } catch (error) {
-    notify({ tone: 'bad', text: (error as Error).message });
-  }
+/** The response of `run/again`. Only a dry run counts the succeeded items that run again. */
+interface Rerun {
+  Steps: string[] | null;
+  Kept: string[] | null;
+  RepeatedItems: number;
+}
+
+/** Reruns from a step, or all failed steps by default. The confirmation shows the servers' plan. */
+export async function runAgain(job: Job, run: Run, step?: Step | 'all', only = false): Promise<void> {
+  const chosen = step === 'all' ? { All: true } : step && { Steps: [step.Name], Only: only };
+  const request = { ...chosen, KeepSucceeded: step !== 'all' };
+  const { Steps, Kept, RepeatedItems } = (await change(job, 'again', { ...request, DryRun: true })).body;
+  const hasItems = opensOnItems(job);
+  const effects = [
+    hasItems ? !RepeatedItems && 'Runs the items that have not succeeded again.' : `Runs ${Steps?.join(', ')}.`,
+    Kept?.length && `The results of ${Kept.join(', ')} are kept.`,
+    RepeatedItems && `Runs ${plural(RepeatedItems, 'succeeded item')} again.`,
+    run.Paused && 'This also ends the pause.',
+  ];
+  const reply = await ask({
+    title: step
+      ? `Run ${step === 'all' ? 'everything' : step.Name} again?`
+      : `Rerun the failed ${hasItems ? 'items' : 'steps'}?`,
+    effect: effects.filter(Boolean).join(' '),
+    action: 'Run again',
+    danger: RepeatedItems > 0,
+  });
+  if (!reply) return;
+  await attempt(`Running ${job.ID} again`, `${job.ID} is running again`, async () => {
+    await change(job, 'again', request);
+    // The servers ignore the end of a pause until the run is in progress again.
+    if (run.Paused) await change(job, 'pause', { End: true });
+  });
 }
 
 export async function cancelRun(job: Named, run: Run): Promise<void> {

@@ -1227,6 +1227,7 @@ export interface JobRestart {
   Total: number;
   Left: number;
   BeginTime: number;
+  Record: RestartRecord;
 }
 
 export interface JobRun {
@@ -2002,12 +2003,47 @@ export interface Resources {
   Millicores: number;
 }
 
+export interface RestartOptions {
+  Method: string;
+  Groups: string[] | null;
+  Tasks: string[] | null;
+  AllTasks: boolean;
+  NoShutdownDelay: boolean;
+  NoMinHealthyTime: boolean;
+  BatchSize: number;
+  IsPercentage: boolean;
+  BatchWait: number;
+  PauseAfterBatch: boolean;
+  PauseOnError: boolean;
+  ConcurrentGroups: boolean;
+}
+
 export interface RestartPolicy {
   Attempts: number;
   Interval: number;
   Delay: number;
   Mode: string;
   RenderTemplates: boolean;
+}
+
+export interface RestartRecord {
+  Options: RestartOptions;
+  Steps: RestartStep[] | null;
+  Paused: boolean;
+  ApprovedBatch: number;
+  Problems: string[] | null;
+}
+
+export interface RestartStep {
+  AllocID: string;
+  Group: string;
+  Batch: number;
+  Stage: string;
+  WasServing: boolean;
+  MustServe: boolean;
+  NodeTime: string | null;
+  Successor: string;
+  Problem: string;
 }
 
 export interface Retain {

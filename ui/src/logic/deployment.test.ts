@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { AllocListStub, DeploymentState, Job } from '../data/types';
-import { isFollowed, needsPromotion, progress, rollbackTarget } from './deployment';
+import type { AllocListStub, DeploymentState } from '../data/types';
+import { isFollowed, needsPromotion, progress } from './deployment';
 
 test.each([
   ['running', 5, true],
@@ -52,11 +52,4 @@ test('canaries stopped by a drain are not counted', () => {
   ]);
   // For a large job, not all allocations are loaded.
   expect(progress(deployment)).toEqual([{ ...web, healthy: 2, checked: 0, canaries: ['a', 'b'] }]);
-});
-
-test('a rollback skips versions that differ only in their counts', () => {
-  const version = (Version: number, Name: string, Count: number) =>
-    ({ Version, Stable: true, Stop: false, TaskGroups: [{ Name, Count }] }) as Job;
-  expect(rollbackTarget([version(2, 'new', 3), version(1, 'new', 1), version(0, 'old', 1)])?.Version).toBe(0);
-  expect(rollbackTarget([version(1, 'new', 3), version(0, 'new', 1)])).toBeUndefined();
 });

@@ -1,5 +1,5 @@
 // Interprets the status and progress of deployments.
-import type { AllocListStub, Deployment, Evaluation, Job } from '../data/types';
+import type { AllocListStub, Deployment, Evaluation } from '../data/types';
 
 /**
  * Returns true if the evaluation's deployment reflects the outcome of its action. It does not if it finished earlier,
@@ -74,25 +74,4 @@ export function progress(
 export function versionBefore<T extends { Stable: boolean; Stop: boolean }>(versions: T[]): T | undefined {
   const earlier = versions.slice(1).filter((one) => !one.Stop);
   return earlier.find((one) => one.Stable) ?? earlier[0];
-}
-
-const VERSION_FIELDS =
-  'Version VersionTag Stable Stop Status StatusDescription SubmitTime CreateIndex ModifyIndex JobModifyIndex NomadTokenID';
-
-/** Scaling, stopping and reverting also create versions. They are equal in this form. */
-function releaseContent(job: Job): string {
-  const fields = Object.entries(job).filter(([key]) => !VERSION_FIELDS.split(' ').includes(key));
-  const TaskGroups = job.TaskGroups?.map((group) => ({ ...group, Count: 0, Scaling: null }));
-  return JSON.stringify({ ...Object.fromEntries(fields), TaskGroups });
-}
-
-/**
- * Returns the version that `job rollback` chooses: the latest that was healthy and differs from the current one in more
- * than its counts. `versions` is newest first.
- */
-export function rollbackTarget(versions: Job[]): Job | undefined {
-  const current = versions[0] && releaseContent(versions[0]);
-  // Only a deployment can mark a version as stable.
-  const hasDeployment = (job: Job) => job.TaskGroups?.some((group) => (group.Update?.MaxParallel ?? 0) > 0);
-  return versions.find((one) => (one.Stable || !hasDeployment(one)) && !one.Stop && releaseContent(one) !== current);
 }

@@ -17,6 +17,7 @@ test('durations and times', () => {
   const now = Date.UTC(2026, 2, 1, 12);
   expect(relative(now - 3 * 3_600_000, now)).toBe('3 h ago');
   expect(relative(now + 5 * 60_000, now)).toBe('in 5 min');
+  expect(relative(now + 110 * 60_000, now)).toBe('in 1 h 50 min');
   expect(relative(now, now)).toBe('now');
   expect(exact(now, 'utc')).toBe('2026-03-01 12:00:00 UTC');
 });

@@ -46,7 +46,7 @@ export function relative(ms: number, now: number): string {
   if (apart < 1000) return 'now';
   const [size, unit] = UNITS.find(([one]) => apart >= one) as [number, string];
   const text = `${Math.floor(apart / size)} ${unit}`;
-  return ms > now ? `in ${text}` : `${text} ago`;
+  return ms > now ? `in ${apart < 3_600_000 ? text : duration(apart)}` : `${text} ago`;
 }
 
 const two = (value: number): string => String(value).padStart(2, '0');

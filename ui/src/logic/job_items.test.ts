@@ -18,7 +18,11 @@ const item = (Outcome: string, seconds: number, PeakMemoryBytes: number): Item =
 
 test('the scales include the limits, and no success hides a failure', () => {
   const alike = Array.from({ length: 1000 }, () => item('succeeded', 5, 50));
-  const { points, topMs, topBytes } = plot([item('timed out', 5, 50), ...alike, item('running', 0, 0)], 10_000, 100);
+  const { points, topMs, topBytes } = plot(
+    [item('timed out', 5, 50), ...alike, item('running', 0, 0), item('cancelled', 1, 9)],
+    10_000,
+    100,
+  );
   expect([topMs, topBytes]).toEqual([10_000, 100]);
   expect(points.map(({ x, y, item }) => [x, y, item.Outcome])).toEqual([
     [0.5, 0.5, 'succeeded'],
@@ -50,6 +54,9 @@ test('the time remaining follows the pace of the items that this run has finishe
   expect(left([...pair, ...ignored], 5, 2)).toBe(30_000);
   expect(left(ignored, 5, 2)).toBeUndefined();
   expect(left(pair, 0, 0)).toBeUndefined();
+  expect(left([item('failed', 0.01, 0)], 5, 2)).toBeUndefined();
+  const afterPause = { ...item('succeeded', 10, 0), StartTime: 3600e9, EndTime: 3610e9 };
+  expect(left([item('succeeded', 10, 0), afterPause], 1, 0)).toBe(11_000);
 });
 
 test("an allocation's name gives its input", () => {

@@ -57,6 +57,25 @@ export const isArray = (job: Job): boolean =>
 /** A workflow of several steps opens on its graph instead. */
 export const opensOnItems = (job: Job): boolean => isArray(job) && job.TaskGroups?.length === 1;
 
+/** The servers cancel single items only in a list of inputs. */
+export const hasCancellableItems = (job: Job): boolean =>
+  opensOnItems(job) && !job.Gang && Array.isArray(job.TaskGroups?.[0]?.Each);
+
+/** Returns an array of one group with other limits for its main task. `time` is in nanoseconds. */
+export function withLimits(job: Job, time: number | null, memory: number): Job {
+  const next = { ...structuredClone(job), Stop: false };
+  const group = next.TaskGroups?.[0];
+  const main = group?.Tasks?.find((one) => !one.Lifecycle);
+  // The limit stays where the job has it, because moving it would be a change of its own.
+  const holders = [next, group, main].filter((one) => one?.MaxRunDuration);
+  for (const one of holders.length ? holders : [group]) if (one) one.MaxRunDuration = time;
+  if (main?.Resources) {
+    main.Resources.MemoryMB = memory;
+    if (main.Resources.MemoryMaxMB > 0) main.Resources.MemoryMaxMB = Math.max(main.Resources.MemoryMaxMB, memory);
+  }
+  return next;
+}
+
 /** Returns the command that a group's main task runs, and its directory if it names one. */
 export function commandFacts(job: Job): Record<string, string> {
   const config = job.TaskGroups?.[0]?.Tasks?.find((one) => !one.Lifecycle)?.Config ?? {};
@@ -127,22 +146,34 @@ export function arrange(items: Item[]) {
 /** The pace comes from so many items, so that it follows a change in the free capacity. */
 const RECENT_ITEMS = 200;
 
-/** Estimates the time remaining in milliseconds. It is undefined until an item of this run has ended. */
+/** Failures can be instant, so fewer than this many give no estimate without a success. */
+const FAILURES_MIN = 10;
+/** A longer time in which no item ran is a pause, and no part of the work. */
+const GAP_MAX_NS = 2e9;
+
+const hasResult = (item: Item): boolean =>
+  (item.Outcome === 'succeeded' || hasFailed(item)) && tookMs(item) !== undefined;
+
+/** Estimates the time remaining in milliseconds, or returns undefined if too few items of this run have ended. */
 export function remainingMs({ Items: items, Waiting, Running }: Items): number | undefined {
   const recent = items
-    .filter((one) => !one.Reused && (one.Outcome === 'succeeded' || hasFailed(one)) && tookMs(one) !== undefined)
+    .filter((one) => !one.Reused && hasResult(one))
     .sort((a, b) => a.EndTime - b.EndTime)
-    .slice(-RECENT_ITEMS);
-  if (recent.length === 0 || Waiting + Running === 0) return undefined;
-  const spanMs =
-    (Math.max(...recent.map((one) => one.EndTime)) - Math.min(...recent.map((one) => one.StartTime))) / 1e6;
+    .slice(-RECENT_ITEMS)
+    .sort((a, b) => a.StartTime - b.StartTime);
+  if ((recent.length < FAILURES_MIN && recent.every(hasFailed)) || Waiting + Running === 0) return undefined;
+  let [worked, reached] = [0, recent[0]?.StartTime ?? 0];
+  for (const { StartTime, EndTime } of recent) {
+    worked += Math.max(0, EndTime - Math.max(reached, StartTime - GAP_MAX_NS));
+    reached = Math.max(reached, EndTime);
+  }
   // On average, a running item is half done.
-  return (spanMs / recent.length) * (Waiting + Running / 2);
+  return (worked / 1e6 / recent.length) * (Waiting + Running / 2);
 }
 
 /** Places the finished items by run time and peak memory. The scales include both limits, and failures come last. */
 export function plot(items: Item[], limitMs: number, requestBytes: number) {
-  const finished = items.filter((item) => tookMs(item) !== undefined);
+  const finished = items.filter(hasResult);
   const topMs = finished.reduce((top, item) => Math.max(top, tookMs(item) ?? 0), Math.max(limitMs, 1));
   const topBytes = finished.reduce((top, item) => Math.max(top, item.PeakMemoryBytes), Math.max(requestBytes, 1));
   const cells = new Map<string, Point>();

@@ -1,17 +1,6 @@
 import { expect, test } from 'vitest';
 import type { AllocListStub } from '../data/types';
-import { nextAttempt, replacement } from './restart';
-
-test('an allocation counts as replaced only when its replacement is healthy', () => {
-  const alloc = (CreateIndex: number, ClientStatus: string, Healthy: boolean | null, JobType = 'service') =>
-    ({ CreateIndex, ClientStatus, DesiredStatus: 'run', DeploymentStatus: { Healthy }, JobType }) as AllocListStub;
-  const old = [alloc(5, 'running', true), alloc(6, 'running', true)];
-  const restart = { Total: 3, Left: 2 };
-  expect(replacement(restart, 10, [...old, alloc(11, 'pending', null)])).toEqual({ replaced: 0, coming: 1 });
-  expect(replacement(restart, 10, [...old, alloc(11, 'running', null)])).toEqual({ replaced: 0, coming: 1 });
-  expect(replacement(restart, 10, [...old, alloc(11, 'running', true)])).toEqual({ replaced: 1, coming: 0 });
-  expect(replacement(restart, 10, [...old, alloc(11, 'running', null, 'system')])).toEqual({ replaced: 1, coming: 0 });
-});
+import { nextAttempt } from './restart';
 
 test('the next attempt is a restart or a reschedule', () => {
   const restarting = { Type: 'Restarting', Time: 5e15, Details: { start_delay: '3000000000' } };

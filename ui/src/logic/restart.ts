@@ -1,31 +1,8 @@
-// Computes the progress of a job restart, and the time of the next retry.
-import type { AllocListStub, Evaluation, JobRestart, TaskState } from '../data/types';
+// Computes the time of the next retry.
+import type { AllocListStub, Evaluation, TaskState } from '../data/types';
 import { time } from './format';
 import { isLive } from './rollout';
 import { waitsForStart } from './status';
-
-type AllocLike = Pick<AllocListStub, 'CreateIndex' | 'JobType' | 'ClientStatus' | 'DesiredStatus' | 'DeploymentStatus'>;
-
-/**
- * Counts completed and pending replacements, which the servers do not distinguish. `begun` is the index at which the
- * restart started.
- */
-export function replacement(
-  { Total, Left }: Pick<JobRestart, 'Total' | 'Left'>,
-  begun: number,
-  allocations: AllocLike[],
-): { replaced: number; coming: number } {
-  const isHealthy = allocations.filter(
-    (one) =>
-      one.CreateIndex > begun &&
-      isLive(one) &&
-      one.ClientStatus === 'running' &&
-      // Nodes report health only for service jobs.
-      (one.DeploymentStatus?.Healthy ?? one.JobType !== 'service'),
-  );
-  const replaced = Math.min(isHealthy.length, Total - Left);
-  return { replaced, coming: Total - Left - replaced };
-}
 
 /** Returns when the node will restart the task, or 0 if no restart is pending. */
 function nextStart(task: TaskState): number {

@@ -1,6 +1,5 @@
 // The latest allocation and deployment changes across all jobs.
 import type { AllocListStub, Deployment } from '../data/types';
-import { Age } from '../frame';
 import { href, namespace, param, setParams } from '../location';
 import { short, time } from '../logic/format';
 import { allOf, searchFilter } from '../logic/order';
@@ -128,7 +127,6 @@ export default function ActivityPage() {
   ]).filter((one) => !problems || one.status.tone === 'bad');
   return (
     <Page title="Activity">
-      <Age at={allocations.at} error={allocations.error} />
       {!allocations.data ? (
         <Problem error={allocations.error} what="allocations" />
       ) : all.length === 0 && !words && !problems ? (

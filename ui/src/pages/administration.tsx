@@ -7,8 +7,8 @@ import type { Place } from '../router';
 import AdmissionPolicies from './administration/admission_policies';
 import AuthMethods from './administration/auth_methods';
 import Namespaces from './administration/namespaces';
+import type { AdministrationProps } from './administration/object';
 import Policies from './administration/policies';
-import type { AdministrationProps } from './administration/props';
 import Quotas from './administration/quotas';
 import Roles from './administration/roles';
 import Tokens from './administration/tokens';
@@ -50,5 +50,5 @@ export default function AdministrationPage({ place }: { place: Place }) {
       </Page>
     );
   }
-  return <kind.Body id={place.id} />;
+  return <kind.Body id={place.id} isNew={place.item === 'new'} />;
 }

@@ -12,7 +12,6 @@ import type {
   TaskState,
   UsageHistory,
 } from '../data/types';
-import { Age } from '../frame';
 import { href } from '../location';
 import { duration, megabytes, megahertz, short, time } from '../logic/format';
 import { reservedCpu } from '../logic/reserved';
@@ -41,11 +40,7 @@ const USAGE_MS = 5000;
 export default function AllocationPage({ place }: { place: Place }) {
   const { id } = place;
   const { missingCapability } = usePermissions();
-  const {
-    data: alloc,
-    error,
-    at,
-  } = useRead<Allocation>(`/v1/allocation/${id}`, {}, { topics: ['Allocation'], owner: id });
+  const { data: alloc, error } = useRead<Allocation>(`/v1/allocation/${id}`, {}, { topics: ['Allocation'], owner: id });
   if (!alloc) {
     return (
       <Page title={`Allocation ${short(id)}`}>
@@ -108,10 +103,10 @@ export default function AllocationPage({ place }: { place: Place }) {
                   Terminal
                 </Action>
               )}
-              <Action icon="restart" denied={lifecycle} onClick={() => void restartAlloc(alloc)}>
+              <Action icon="restart" denied={lifecycle} onClick={() => restartAlloc(alloc)}>
                 Restart
               </Action>
-              <Action icon="stop" denied={lifecycle} onClick={() => void stopAlloc(alloc)}>
+              <Action icon="stop" denied={lifecycle} onClick={() => stopAlloc(alloc)}>
                 Stop
               </Action>
               <Menu
@@ -120,20 +115,19 @@ export default function AllocationPage({ place }: { place: Place }) {
                 items={SIGNALS.map((signal) => ({
                   text: `Send ${signal}`,
                   denied: lifecycle,
-                  onClick: () => void signalAlloc(alloc, signal),
+                  onClick: () => signalAlloc(alloc, signal),
                 }))}
               />
             </>
           )}
           {alloc.ClientStatus === 'failed' && !!group?.Output?.length && (
-            <Action denied={lifecycle} onClick={() => void storeOutputs(alloc)}>
+            <Action denied={lifecycle} onClick={() => storeOutputs(alloc)}>
               Store output files now
             </Action>
           )}
         </>
       }
     >
-      <Age at={at} error={error} />
       <Successors alloc={alloc} />
       {shown && <LastOutput alloc={alloc} task={shown} />}
       <Section title="Tasks">

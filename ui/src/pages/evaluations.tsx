@@ -1,7 +1,6 @@
 // The evaluation list, and the details of one evaluation.
 import { useRead } from '../data/read';
 import type { Evaluation } from '../data/types';
-import { Age } from '../frame';
 import { href, namespace, param, setParams } from '../location';
 import { short, time } from '../logic/format';
 import { isFullId } from '../logic/ids';
@@ -26,7 +25,7 @@ export default function EvaluationsPage() {
       filter: searchFilter(param('search'), ['ID', 'JobID', 'Status', 'Type', 'TriggeredBy', 'Namespace']),
     }),
   );
-  const { data, error, at } = list;
+  const { data, error } = list;
   const shown = filterRows(data ?? [], (one) => [
     one.ID,
     one.JobID,
@@ -37,7 +36,6 @@ export default function EvaluationsPage() {
   ]);
   return (
     <Page title="Evaluations">
-      <Age at={at} error={error} />
       {current &&
         (isFullId(current) ? (
           <Details id={current} />

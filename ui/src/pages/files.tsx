@@ -11,6 +11,7 @@ import { Icon } from '../parts/icon';
 import { LogView } from '../parts/log_view';
 import { notify } from '../parts/notice';
 import { Page, Problem } from '../parts/page';
+import { saveAs } from '../parts/save';
 import { Action, Empty, MissingCapability, Time } from '../parts/small';
 import { type Column, Table } from '../parts/table';
 import { type Place, to } from '../router';
@@ -20,6 +21,7 @@ import './files.css';
 const PICTURES = ['image/png', 'image/jpeg', 'image/gif', 'image/webp', 'image/avif'];
 const PICTURE_MAX = 30 * 1024 * 1024;
 const SAVE_MAX = 256 * 1024 * 1024;
+const STAT_MS = 5000;
 const SNIFF_BYTES = 4096;
 
 export default function FilesPage({ place }: { place: Place }) {
@@ -29,7 +31,12 @@ export default function FilesPage({ place }: { place: Place }) {
   const full = [task, path].filter(Boolean).join('/');
   const denied = alloc ? missingCapability('read-fs', alloc.Namespace) : '';
   const ask = alloc && (permissions || unknown) && !denied;
-  const stat = useRead<AllocFileInfo>(ask ? `/v1/client/fs/stat/${id}` : '', { path: full || '/' }, { reset: true });
+  const [replacedAt, setReplacedAt] = useState(Date.now);
+  const stat = useRead<AllocFileInfo>(
+    ask ? `/v1/client/fs/stat/${id}` : '',
+    { path: full || '/' },
+    { every: STAT_MS, reset: true, since: replacedAt },
+  );
   const problem = stat.error ?? (alloc ? undefined : error);
   const parts = path.split('/').filter(Boolean);
   const crumbs = [
@@ -48,7 +55,11 @@ export default function FilesPage({ place }: { place: Place }) {
               <a href={href(to.job(alloc.JobID, alloc.Namespace))}>{alloc.JobID}</a>
             </span>
           )}
-          {file && <FileInfo alloc={id} path={full} file={file} />}
+          {file && (
+            <span>
+              {bytes(file.Size)}, changed <Time at={time(file.ModTime)} />
+            </span>
+          )}
         </>
       }
       actions={file && <Save alloc={id} path={full} file={file} />}
@@ -76,18 +87,10 @@ export default function FilesPage({ place }: { place: Place }) {
         <Problem error={problem} what="these files" />
       )}
       {stat.data?.IsDir && <DirectoryListing key={full} alloc={id} task={task} path={path} />}
-      {file && <Content key={full} alloc={id} path={full} file={file} />}
+      {file && (
+        <Content key={replacedAt} alloc={id} path={full} file={file} replaced={() => setReplacedAt(Date.now())} />
+      )}
     </Page>
-  );
-}
-
-/** Shows a file's size and modification time, and refreshes them. */
-function FileInfo({ alloc, path, file }: { alloc: string; path: string; file: AllocFileInfo }) {
-  const { data = file } = useRead<AllocFileInfo>(`/v1/client/fs/stat/${alloc}`, { path }, { every: 5000 });
-  return (
-    <span>
-      {bytes(data.Size)}, changed <Time at={time(data.ModTime)} />
-    </span>
   );
 }
 
@@ -152,7 +155,15 @@ function DirectoryListing({ alloc, task, path }: { alloc: string; task: string; 
 
 type Kind = 'text' | 'picture' | 'other';
 
-function Content({ alloc, path, file }: { alloc: string; path: string; file: AllocFileInfo }) {
+interface ContentProps {
+  alloc: string;
+  path: string;
+  file: AllocFileInfo;
+  /** Reads the file anew. */
+  replaced: () => void;
+}
+
+function Content({ alloc, path, file, replaced }: ContentProps) {
   const type = file.ContentType?.split(';')[0] ?? '';
   const [kind, setKind] = useState<Kind | undefined>(
     PICTURES.includes(type) && file.Size <= PICTURE_MAX ? 'picture' : undefined,
@@ -173,7 +184,7 @@ function Content({ alloc, path, file }: { alloc: string; path: string; file: All
     return () => stop.abort();
   }, [alloc, path, file, kind]);
   if (kind === 'picture') {
-    return <Picture alloc={alloc} path={path} type={type} />;
+    return <Picture key={file.ModTime} alloc={alloc} path={path} type={type} />;
   }
   if (kind === 'other') {
     return (
@@ -182,12 +193,12 @@ function Content({ alloc, path, file }: { alloc: string; path: string; file: All
       </Empty>
     );
   }
-  return kind ? <Text alloc={alloc} path={path} size={file.Size} /> : null;
+  return kind ? <Text alloc={alloc} path={path} file={file} replaced={replaced} /> : null;
 }
 
-function Text({ alloc, path, size }: { alloc: string; path: string; size: number }) {
+function Text({ alloc, path, file: { Size: size }, replaced }: ContentProps) {
   // biome-ignore lint/correctness/useExhaustiveDependencies: only the initial `size` matters
-  const feed = useMemo(() => new FileFeed(alloc, path, size), [alloc, path]);
+  const feed = useMemo(() => new FileFeed(alloc, path, size, replaced), [alloc, path]);
   useEffect(() => () => feed.stop(), [feed]);
   const earlier = useMemo(() => (everything: boolean, search?: RegExp) => feed.earlier(everything, search), [feed]);
   return (
@@ -196,7 +207,8 @@ function Text({ alloc, path, size }: { alloc: string; path: string; size: number
       names={[]}
       errors={NONE}
       earlier={earlier}
-      empty={feed.error.value || (size === 0 ? 'The file is empty.' : '')}
+      missing={feed.error.value}
+      empty={size === 0 ? 'The file is empty.' : ''}
       plain
     />
   );
@@ -230,18 +242,14 @@ function Save({ alloc, path, file }: { alloc: string; path: string; file: AllocF
     const updateNotice = notify({ tone: 'busy', text: `Downloading ${bytes(file.Size)}` });
     try {
       const response = await open(`/v1/client/fs/cat/${alloc}`, { query: { path } });
-      const link = document.createElement('a');
-      link.href = URL.createObjectURL(new Blob([await response.arrayBuffer()], { type: 'application/octet-stream' }));
-      link.download = file.Name;
-      link.click();
-      URL.revokeObjectURL(link.href);
+      saveAs(file.Name, new Blob([await response.arrayBuffer()], { type: 'application/octet-stream' }));
       updateNotice({ tone: 'good', text: `${file.Name} was saved` });
     } catch (error) {
       updateNotice({ tone: 'bad', text: (error as Error).message });
     }
   };
   return (
-    <Action icon="download" onClick={() => void save()}>
+    <Action icon="download" onClick={() => save()}>
       Save
     </Action>
   );

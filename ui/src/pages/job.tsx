@@ -7,7 +7,6 @@ import { hasOutputs, usePurgedJobOutputs } from '../data/outputs';
 import { usePermissions } from '../data/permissions';
 import { useRead } from '../data/read';
 import type { Job, JobListStub } from '../data/types';
-import { Age } from '../frame';
 import { go, href, param, search } from '../location';
 import { time } from '../logic/format';
 import { isArray, opensOnItems } from '../logic/job_items';
@@ -158,9 +157,10 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
   const more: MenuItem[] = [
     ...(running > 0 ? actions : []),
     ...(parent ? childrenMenu(named, !!summary.data?.Paused, submit) : []),
-    ...(parent || data.Stop
+    // The steps of a batch workflow have their own buttons, because an evaluation does not run them again.
+    ...(parent || data.Stop || (data.Type === 'batch' && isWorkflow(data))
       ? []
-      : [{ text: 'Retry now', icon: 'play' as const, denied: submit, onClick: () => void tryAgain(named) }]),
+      : [{ text: 'Retry now', icon: 'play' as const, denied: submit, onClick: () => tryAgain(named) }]),
     {
       text: 'Run under another name',
       icon: 'copy',
@@ -204,7 +204,7 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
       actions={
         <>
           {data.Periodic && !data.Stop && (
-            <Action icon="play" denied={submit} onClick={() => void launchNow(named)}>
+            <Action icon="play" denied={submit} onClick={() => launchNow(named)}>
               Run now
             </Action>
           )}
@@ -248,17 +248,17 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
             <Action
               icon="restart"
               denied={missingCapability('alloc-lifecycle', namespace)}
-              onClick={() => void restartJob(named, running + retrying)}
+              onClick={() => restartJob(named, running + retrying)}
             >
               Restart
             </Action>
           )}
           {data.Stop ? (
-            <Action icon="play" kind="main" denied={submit} onClick={() => void startJob(data)}>
+            <Action icon="play" kind="main" denied={submit} onClick={() => startJob(data)}>
               Start
             </Action>
           ) : (
-            <Action icon="stop" denied={missingToCancelOrRerun(namespace)} onClick={() => void stopJob(named, running)}>
+            <Action icon="stop" denied={missingToCancelOrRerun(namespace)} onClick={() => stopJob(named, running)}>
               Stop
             </Action>
           )}
@@ -266,7 +266,6 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
         </>
       }
     >
-      <Age at={job.at} error={job.error} />
       <Tabs
         label="Job sections"
         tabs={tabs.map((one) => ({

@@ -1,11 +1,10 @@
 import { useState } from 'preact/hooks';
-import { api } from '../data/client';
+import { write } from '../data/client';
 import { type JobRow, useJobs } from '../data/jobs';
 import { usePermissions } from '../data/permissions';
 import { useRead } from '../data/read';
 import type { NodePool, Use } from '../data/types';
 import { useOverview, useUsage } from '../data/verdicts';
-import { Age } from '../frame';
 import { href, namespace, param, setParams } from '../location';
 import { backupName, plural, time } from '../logic/format';
 import { allOf, isFilter, searchFilter } from '../logic/order';
@@ -159,7 +158,7 @@ export default function Jobs() {
     sort: param('sort') || NEWEST,
     filter,
   });
-  const { error, at, refresh, total, long } = part;
+  const { error, refresh, total, long } = part;
   const verdicts = useOverview(long ? namespace.value : '').data?.Jobs;
   const uses = new Map(useUsage(namespace.value)?.Jobs?.map((one) => [`${one.ID}@${one.Namespace}`, one]));
   const pools = useRead<NodePool[]>(long ? '/v1/node/pools' : '').data?.filter((one) => one.Name !== 'all');
@@ -198,7 +197,10 @@ export default function Jobs() {
     }
     const results = await Promise.allSettled(
       chosen.map(({ job }) =>
-        api(`/v1/job/${encodeURIComponent(job.ID)}`, { method: 'DELETE', query: { namespace: job.Namespace, purge } }),
+        write(`/v1/job/${encodeURIComponent(job.ID)}`, {
+          method: 'DELETE',
+          query: { namespace: job.Namespace, purge },
+        }),
       ),
     );
     const failed = results.filter((one) => one.status === 'rejected');
@@ -216,7 +218,6 @@ export default function Jobs() {
 
   return (
     <Page title="Jobs">
-      <Age at={at} error={error} />
       {rows === undefined ? (
         <Problem error={error} what="jobs" />
       ) : rows.length === 0 && !search && !filter && !status ? (

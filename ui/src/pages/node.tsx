@@ -13,7 +13,6 @@ import type {
   NodeUsage,
   UsageHistory,
 } from '../data/types';
-import { Age } from '../frame';
 import { href, param, setParams } from '../location';
 import { megabytes, megahertz, plural, short, time } from '../logic/format';
 import { allocStatus, statusOf } from '../logic/status';
@@ -89,7 +88,7 @@ function liveColumns(stats: UsageHistory | undefined): Column<Allocation | Alloc
 export default function NodePage({ place }: { place: Place }) {
   const { id } = place;
   const { missingCapability } = usePermissions();
-  const { data: node, error, at } = useRead<Node>(`/v1/node/${id}`, {}, { topics: ['Node'], owner: id });
+  const { data: node, error } = useRead<Node>(`/v1/node/${id}`, {}, { topics: ['Node'], owner: id });
   const { data: allocations = [] } = useRead<Allocation[]>(
     `/v1/node/${id}/allocations`,
     {},
@@ -162,21 +161,21 @@ export default function NodePage({ place }: { place: Place }) {
             Agent log
           </Action>
           {drains ? (
-            <Action denied={denied} onClick={() => void stopDrain(node)}>
+            <Action denied={denied} onClick={() => stopDrain(node)}>
               Stop the drain
             </Action>
           ) : (
             <>
               {node.SchedulingEligibility === 'eligible' ? (
-                <Action denied={denied} onClick={() => void setEligible([node], false)}>
+                <Action denied={denied} onClick={() => setEligible([node], false)}>
                   Make ineligible
                 </Action>
               ) : (
-                <Action kind="main" denied={denied} onClick={() => void setEligible([node], true)}>
+                <Action kind="main" denied={denied} onClick={() => setEligible([node], true)}>
                   Make eligible
                 </Action>
               )}
-              <Action denied={denied} onClick={() => void drainNodes([node])}>
+              <Action denied={denied} onClick={() => drainNodes([node])}>
                 Drain
               </Action>
             </>
@@ -184,7 +183,6 @@ export default function NodePage({ place }: { place: Place }) {
         </>
       }
     >
-      <Age at={at} error={error} />
       {!drains && <Advice verdict={listed?.Verdict} />}
       {drains && (
         <p>

@@ -2,7 +2,6 @@ import { useState } from 'preact/hooks';
 import { drainNodes, setEligible } from '../data/node_actions';
 import { usePermissions } from '../data/permissions';
 import type { NodeListStub } from '../data/types';
-import { Age } from '../frame';
 import { href, param } from '../location';
 import { type ServerColumns, searchFilter, serverOrder } from '../logic/order';
 import { statusOf } from '../logic/status';
@@ -92,7 +91,7 @@ export default function NodesPage() {
       ...serverOrder(param('sort') || 'name', SERVER_COLUMNS),
     }),
   );
-  const { data, error, at, response, long } = list;
+  const { data, error, response, long } = list;
   const total = Math.max(response?.total ?? 0, data?.length ?? 0);
   const [selected, setSelected] = useState<Set<string>>(new Set());
   const shown = filterRows(data ?? [], (one) => [
@@ -118,7 +117,6 @@ export default function NodesPage() {
         )
       }
     >
-      <Age at={at} error={error} />
       {!data ? (
         <Problem error={error} what="nodes" />
       ) : data.length === 0 && !param('search') ? (
@@ -144,13 +142,13 @@ export default function NodesPage() {
               chosen.length > 0 ? (
                 <>
                   <b>{chosen.length} selected</b>
-                  <Action denied={denied} onClick={() => void drainNodes(chosen)}>
+                  <Action denied={denied} onClick={() => drainNodes(chosen)}>
                     Drain
                   </Action>
-                  <Action denied={denied} onClick={() => void setEligible(chosen, true)}>
+                  <Action denied={denied} onClick={() => setEligible(chosen, true)}>
                     Make eligible
                   </Action>
-                  <Action denied={denied} onClick={() => void setEligible(chosen, false)}>
+                  <Action denied={denied} onClick={() => setEligible(chosen, false)}>
                     Make ineligible
                   </Action>
                 </>

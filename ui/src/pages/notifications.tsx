@@ -1,8 +1,7 @@
 // Notification receivers and their delivery status.
-import { api } from '../data/client';
+import { write } from '../data/client';
 import { usePermissions } from '../data/permissions';
 import { useRead } from '../data/read';
-import { Age } from '../frame';
 import { time } from '../logic/format';
 import type { Status } from '../logic/status';
 import { notify } from '../parts/notice';
@@ -69,9 +68,7 @@ const COLUMNS: Column<Receiver>[] = [
 async function test(): Promise<void> {
   const updateNotice = notify({ tone: 'busy', text: 'Sending a message to each receiver' });
   try {
-    const { body } = await api<{ Name: string; Sent: boolean; Problem: string }[]>('/v1/operator/notifications/test', {
-      method: 'PUT',
-    });
+    const { body } = await write<{ Name: string; Sent: boolean; Problem: string }[]>('/v1/operator/notifications/test');
     const failed = body.filter((one) => !one.Sent);
     updateNotice(
       failed.length
@@ -90,7 +87,7 @@ const EXAMPLE = `notify "ops" {
 
 export default function NotificationsPage() {
   const { missingCapability } = usePermissions();
-  const { data, error, at } = useRead<Receiver[]>('/v1/operator/notifications', {}, { every: READ_MS });
+  const { data, error } = useRead<Receiver[]>('/v1/operator/notifications', {}, { every: READ_MS });
   // Without receivers, the servers return an error that mentions the notify block.
   const receivers = data ?? (error?.message.includes('notify') ? [] : undefined);
   return (
@@ -99,13 +96,12 @@ export default function NotificationsPage() {
       below="Receivers are notified when jobs, deployments or nodes fail"
       actions={
         !!receivers?.length && (
-          <Action denied={missingCapability('operator:write')} onClick={() => void test()}>
+          <Action denied={missingCapability('operator:write')} onClick={() => test()}>
             Send a test
           </Action>
         )
       }
     >
-      {data && <Age at={at} error={error} />}
       {!receivers ? (
         <Problem error={error} what="notification receivers" />
       ) : receivers.length === 0 ? (

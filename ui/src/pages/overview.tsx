@@ -1,10 +1,9 @@
 // The cluster overview: problems, recent runs and resource usage.
 import { useChanges } from '../data/jobs';
 import { usePermissions } from '../data/permissions';
-import { leaderless, useRead } from '../data/read';
+import { blindSince, useRead } from '../data/read';
 import type { AllocListStub, NodeUsageGroup, NodeUsageSums, OperatorHealthReply } from '../data/types';
 import { useOverview } from '../data/verdicts';
-import { Age } from '../frame';
 import { href, namespace } from '../location';
 import { launchOf, plural, short } from '../logic/format';
 import { allocStatus, changedAt, type Status, type Tone } from '../logic/status';
@@ -24,6 +23,7 @@ import './overview.css';
 
 const CHANGES_SHOWN = 10;
 
+const Waiting = lazyPart<object>(() => import('./queue').then((queue) => ({ default: queue.Waiting })));
 const Gpus = lazyPart(() => import('./shared/gpus'));
 
 const sum = (counts: Record<string, number> | null): number =>
@@ -40,7 +40,7 @@ export default function Overview() {
 function Cluster() {
   const chosen = namespace.value;
   const { canRead } = usePermissions();
-  const { data, error, at } = useOverview(chosen);
+  const { data, error } = useOverview(chosen);
   const health = useRead<OperatorHealthReply>(
     canRead('operator:read') ? '/v1/operator/autopilot/health' : '',
     {},
@@ -61,11 +61,11 @@ function Cluster() {
   }
   const listed = data.Problems ?? [];
   const unlisted =
-    leaderless.value && !listed.some((one) => one.Kind === 'cluster') ? [lostLeader(leaderless.value)] : [];
+    blindSince.value && !listed.some((one) => one.Kind === 'cluster') ? [lostLeader(blindSince.value)] : [];
   const problems = [...unlisted, ...listed];
   const count = unlisted.length + data.ProblemsTotal;
   const [jobs, nodes, ready] = [sum(data.Jobs), sum(data.Nodes), data.Nodes?.ready ?? 0];
-  const spare = leaderless.value ? 0 : health.data?.FailureTolerance;
+  const spare = blindSince.value ? 0 : health.data?.FailureTolerance;
   return (
     <Page
       title="Overview"
@@ -97,7 +97,6 @@ function Cluster() {
         </>
       }
     >
-      <Age at={at} error={error} />
       {count > 0 && <ProblemList problems={problems} count={count} />}
       {jobs === 0 && (
         <Empty title="No jobs yet">
@@ -107,6 +106,7 @@ function Cluster() {
           </FirstJob>
         </Empty>
       )}
+      <Waiting />
       <LastRuns strips={data.Runs ?? []} />
       <ResourceUsage namespace={chosen} />
       <Gpus />

@@ -1,16 +1,12 @@
-// Node pools, with their capacity, scheduler settings and jobs.
-import { useState } from 'preact/hooks';
 import { api } from '../data/client';
 import { type JobRow, useJobs } from '../data/jobs';
 import { usePermissions } from '../data/permissions';
 import { useRead } from '../data/read';
 import type { NodeListStub, NodePool, NodeUsageSums } from '../data/types';
-import { Age } from '../frame';
 import { go, href, param, setParams } from '../location';
 import { plural, time } from '../logic/format';
 import { isFilter } from '../logic/order';
-import { ChoiceField, Form, FormEnd, TextField } from '../parts/field';
-import { notify } from '../parts/notice';
+import { ChoiceField, TextField } from '../parts/field';
 import { Page, Problem, Section } from '../parts/page';
 import { Pairs } from '../parts/pairs';
 import { Action, Empty, MissingCapability, StatusText, Time } from '../parts/small';
@@ -18,8 +14,8 @@ import { type Column, Table } from '../parts/table';
 import { type Place, to } from '../router';
 import { NODE_COLUMNS } from './nodes';
 import { TruncationNote } from './shared/filter';
+import { ObjectForm } from './shared/object_form';
 import { removeObject } from './shared/remove';
-import { useUnsaved } from './shared/unsaved';
 import { usageColumns } from './shared/usage';
 
 const BUILT_IN = new Set(['default', 'all']);
@@ -82,7 +78,7 @@ function useUsage(): NodeUsageSums | undefined {
 
 export default function PoolsPage({ place }: { place: Place }) {
   const { missingCapability } = usePermissions();
-  const { data, error, at } = useRead<NodePool[]>('/v1/node/pools', {}, { topics: ['NodePool'] });
+  const { data, error } = useRead<NodePool[]>('/v1/node/pools', {}, { topics: ['NodePool'] });
   const usage = useUsage();
   const rows = (data ?? []).map(
     (one): Row => ({
@@ -90,7 +86,7 @@ export default function PoolsPage({ place }: { place: Place }) {
       usage: one.Name === 'all' ? usage?.All : usage?.Groups?.find((group) => group.Name === one.Name),
     }),
   );
-  if (place.id === 'new') {
+  if (place.item === 'new') {
     return (
       <Page title="New node pool">
         <Edit pool={undefined} done={() => go('/ui/pools')} />
@@ -118,12 +114,11 @@ export default function PoolsPage({ place }: { place: Place }) {
     <Page
       title="Node pools"
       actions={
-        <Action kind="main" icon="plus" denied={missingCapability('management')} href={href(to.pool('new'))}>
+        <Action kind="main" icon="plus" denied={missingCapability('management')} href={href('/ui/pools/new')}>
           New pool
         </Action>
       }
     >
-      <Age at={at} error={error} />
       {data?.length === 0 ? (
         <MissingCapability capability="read on node pools" what="node pools" />
       ) : data ? (
@@ -200,7 +195,7 @@ function Pool({ pool }: { pool: Row }) {
             <Action icon="edit" shortcut="e" denied={denied} onClick={() => setParams({ edit: 'yes' })}>
               Edit
             </Action>
-            <Action kind="danger" denied={denied} onClick={() => void remove()}>
+            <Action kind="danger" denied={denied} onClick={() => remove()}>
               Delete
             </Action>
           </>
@@ -208,7 +203,7 @@ function Pool({ pool }: { pool: Row }) {
       }
     >
       {editing ? (
-        <Edit key={pool.ModifyIndex} pool={pool} done={() => setParams({ edit: '' })} />
+        <Edit pool={pool} done={() => setParams({ edit: '' })} />
       ) : (
         <>
           <Section title="Nodes" aside={nodes.data && plural(nodes.response?.total ?? nodes.data.length, 'node')}>
@@ -270,66 +265,49 @@ function Pool({ pool }: { pool: Row }) {
   );
 }
 
-function Edit({ pool, done }: { pool: NodePool | undefined; done: () => void }) {
-  const [name, setName] = useState('');
-  const [description, setDescription] = useState(pool?.Description ?? '');
-  const [algorithm, setAlgorithm] = useState(pool?.SchedulerConfiguration?.SchedulerAlgorithm ?? '');
-  const given = pool?.SchedulerConfiguration?.MemoryOversubscriptionEnabled;
-  const [memory, setMemory] = useState(given == null ? '' : String(given));
-  const [error, setError] = useState('');
-  const settled = useUnsaved(name !== '' || description !== (pool?.Description ?? ''));
-  const save = async () => {
-    const configured = algorithm || memory;
-    try {
-      await api('/v1/node/pools', {
-        method: 'PUT',
-        body: {
-          ...pool,
-          Name: pool?.Name ?? name.trim(),
-          Description: description,
-          SchedulerConfiguration: configured
-            ? { SchedulerAlgorithm: algorithm, ...(memory ? { MemoryOversubscriptionEnabled: memory === 'true' } : {}) }
-            : null,
-        },
-      });
-      notify({ tone: 'good', text: `${pool?.Name ?? name} was saved` });
-      settled();
-      done();
-    } catch (reason) {
-      setError((reason as Error).message);
-    }
-  };
-  return (
-    <Form onSubmit={() => void save()}>
-      {!pool && (
-        <TextField
-          label="Name"
-          value={name}
-          onInput={setName}
-          required
-          mono
-          hint="Nodes and jobs select the pool by setting node_pool to this name."
-        />
-      )}
-      <TextField label="Description" value={description} onInput={setDescription} />
-      <ChoiceField label="Placement" value={algorithm} options={ALGORITHMS} onChange={setAlgorithm} />
-      <ChoiceField
-        label="Memory oversubscription"
-        value={memory}
-        options={[
-          ['', 'cluster default'],
-          ['true', 'allowed, up to memory_max'],
-          ['false', 'not allowed'],
-        ]}
-        onChange={setMemory}
-      />
-      <FormEnd
-        error={error}
-        cancel={() => {
-          settled();
-          done();
-        }}
-      />
-    </Form>
-  );
-}
+const OVERSUBSCRIPTION: [string, string][] = [
+  ['', 'cluster default'],
+  ['true', 'allowed, up to memory_max'],
+  ['false', 'not allowed'],
+];
+
+const Edit = ({ pool, done }: { pool: Row | undefined; done: () => void }) => (
+  <ObjectForm
+    noun="node pool"
+    stored={pool as NodePool | undefined}
+    reread={async () => (await api<NodePool>(`/v1/node/pool/${encodeURIComponent(pool?.Name ?? '')}`)).body}
+    done={done}
+    valuesOf={(one) => ({
+      Name: one?.Name ?? '',
+      Description: one?.Description ?? '',
+      Placement: one?.SchedulerConfiguration?.SchedulerAlgorithm ?? '',
+      'Memory oversubscription': `${one?.SchedulerConfiguration?.MemoryOversubscriptionEnabled ?? ''}`,
+    })}
+    request={({ Name, Description, Placement, 'Memory oversubscription': memory }, base) => {
+      const own = {
+        SchedulerAlgorithm: Placement,
+        ...(memory && { MemoryOversubscriptionEnabled: memory === 'true' }),
+      };
+      return [
+        '/v1/node/pools',
+        { ...base, Name: Name.trim(), Description, SchedulerConfiguration: Placement || memory ? own : null },
+      ];
+    }}
+  >
+    {(field) => (
+      <>
+        {!pool && (
+          <TextField
+            {...field('Name')}
+            required
+            mono
+            hint="Nodes and jobs select the pool by setting node_pool to this name."
+          />
+        )}
+        <TextField {...field('Description')} />
+        <ChoiceField {...field('Placement')} options={ALGORITHMS} />
+        <ChoiceField {...field('Memory oversubscription')} options={OVERSUBSCRIPTION} />
+      </>
+    )}
+  </ObjectForm>
+);

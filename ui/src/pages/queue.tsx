@@ -1,8 +1,7 @@
-// The waiting jobs in order, the running batch jobs, and each namespace's waiting and running work over time.
+// The waiting jobs in order, the jobs that hold the capacity, and each namespace's waiting and running work over time.
 import { isMember } from '../data/client';
 import { useRead } from '../data/read';
-import { Age } from '../frame';
-import { namespace } from '../location';
+import { href, namespace } from '../location';
 import { megabytes, megahertz, time } from '../logic/format';
 import { chartTimes, type QueuedJob, type RunningJob, requestText, series, type Tenant } from '../logic/queue';
 import { Page, Problem, Section } from '../parts/page';
@@ -15,6 +14,7 @@ import { JobLink } from './shared/job_link';
 
 const READ_MS = 3000;
 const JOBS_MAX = 100;
+const FIRST_JOBS = 5;
 
 const count = (value: number): string => value.toLocaleString('en');
 // A member cannot open the jobs of others.
@@ -63,11 +63,41 @@ const RUNNING_COLUMNS: Column<RunningJob>[] = [
   { id: 'started', title: 'Started', width: '100px', cell: (one) => <Time at={time(one.StartTime)} /> },
 ];
 
+/** The first waiting jobs, for the overview. */
+export function Waiting() {
+  const { data, response } = useRead<QueuedJob[]>(
+    '/v1/queue/jobs',
+    { namespace: namespace.value, per_page: FIRST_JOBS },
+    { every: READ_MS },
+  );
+  return data?.length ? (
+    <Section
+      title="Queue"
+      aside={`${count(response?.total ?? data.length)} waiting`}
+      tools={<a href={href('/ui/queue')}>Whole queue</a>}
+    >
+      <Table
+        plain
+        name="waiting"
+        label="Waiting jobs"
+        columns={WAITING_COLUMNS}
+        rows={data}
+        keyOf={keyOf}
+        linkOf={linkOf}
+      />
+    </Section>
+  ) : null;
+}
+
 export default function QueuePage() {
   const query = { namespace: namespace.value };
   const jobs = useRead<QueuedJob[]>('/v1/queue/jobs', { ...query, per_page: JOBS_MAX }, { every: READ_MS });
   const tenants = useRead<Tenant[]>('/v1/queue/tenants', query, { every: READ_MS });
-  const running = useRead<RunningJob[]>('/v1/queue/running', { ...query, per_page: JOBS_MAX }, { every: READ_MS });
+  const running = useRead<RunningJob[]>(
+    '/v1/queue/running',
+    { ...query, per_page: JOBS_MAX, services: true },
+    { every: READ_MS },
+  );
   const runningTotal = running.response?.total ?? 0;
   // Positions are counted separately in each of these.
   const scopes = [...new Set(jobs.data?.map((one) => one.CountedAmong))].sort();
@@ -75,7 +105,6 @@ export default function QueuePage() {
   const total = jobs.response?.total ?? 0;
   return (
     <Page title="Queue" below="Jobs start by priority, then by their namespace's share of the cluster, then by age">
-      <Age at={jobs.at} error={jobs.error} />
       {tenants.data?.map((one) => (
         <Section
           key={one.Namespace}

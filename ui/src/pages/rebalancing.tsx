@@ -1,7 +1,7 @@
 // Shows the rebalancing plan, and starts or stops rebalancing.
 import { useEffect, useState } from 'preact/hooks';
 import { attempt } from '../data/actions';
-import { api } from '../data/client';
+import { api, write } from '../data/client';
 import { usePermissions } from '../data/permissions';
 import { useRead } from '../data/read';
 import type {
@@ -12,21 +12,22 @@ import type {
   RebalanceRun,
   RebalanceStep,
 } from '../data/types';
-import { Age } from '../frame';
 import { href } from '../location';
 import { duration, megabytes, plural, time } from '../logic/format';
 import type { Status } from '../logic/status';
 import { ask } from '../parts/dialog';
-import { CheckField, Form, FormEnd, TextField } from '../parts/field';
+import { CheckField, TextField } from '../parts/field';
 import { AccessDenied, Page, Problem, Section } from '../parts/page';
 import { Action, Empty, StatusText, Time } from '../parts/small';
 import { type Column, Table } from '../parts/table';
 import { to } from '../router';
 import { NodeLink } from './shared/node_link';
+import { ObjectForm } from './shared/object_form';
 
 const URL = '/v1/operator/rebalance';
 const TITLE = 'Rebalancing';
 const PROGRESS_MS = 3000;
+const PLAN_MS = 300_000;
 
 const NAME: Column<RebalanceMove> = {
   id: 'name',
@@ -75,7 +76,7 @@ async function begin(moves: RebalanceMove[]): Promise<void> {
     action: 'Move',
   });
   if (reply) {
-    await attempt('Rebalancing', 'Rebalancing has started', () => api(URL, { method: 'PUT', body: {} }));
+    await attempt('Rebalancing', 'Rebalancing has started', () => write(URL, { body: {} }));
   }
 }
 
@@ -83,8 +84,8 @@ export default function RebalancingPage() {
   const { missingCapability, canRead } = usePermissions();
   const readable = canRead('operator:read');
   const progress = useRead<RebalanceProgress>(readable ? URL : '', {}, { topics: ['Allocation'], every: PROGRESS_MS });
-  // Planning runs the scheduler for every job, so refresh only after a run and not on each event.
-  const plan = useRead<RebalancePlan>(readable ? `${URL}/plan` : '');
+  // Planning runs the scheduler for every job, so refresh after a run, and otherwise rarely.
+  const plan = useRead<RebalancePlan>(readable ? `${URL}/plan` : '', {}, { every: PLAN_MS });
   const run = progress.data?.Run;
   const goes = run?.Status === 'running';
   // biome-ignore lint/correctness/useExhaustiveDependencies: the plan changes with the run
@@ -111,8 +112,8 @@ export default function RebalancingPage() {
             icon="stop"
             denied={denied}
             onClick={() =>
-              void attempt('Stopping', 'Moves in progress will finish, and no new ones will start', () =>
-                api(URL, { method: 'DELETE' }),
+              attempt('Stopping', 'Moves in progress will finish, and no new ones will start', () =>
+                write(URL, { method: 'DELETE' }),
               )
             }
           >
@@ -120,14 +121,13 @@ export default function RebalancingPage() {
           </Action>
         ) : (
           moves.length > 0 && (
-            <Action kind="main" denied={denied} onClick={() => void begin(moves)}>
+            <Action kind="main" denied={denied} onClick={() => begin(moves)}>
               Move allocations
             </Action>
           )
         )
       }
     >
-      <Age at={plan.at} error={plan.error} />
       {steps.length > 0 && (
         <Section title="Moves in progress">
           <Table
@@ -225,43 +225,41 @@ function Automatic({ denied }: { denied: string }) {
   );
 }
 
-function Settings({ before, close }: { before: RebalanceConfiguration; close: () => void }) {
-  const [enabled, setEnabled] = useState(before.Enabled);
-  const [schedule, setSchedule] = useState(before.Schedule);
-  const [zone, setZone] = useState(before.TimeZone);
-  const [hourly, setHourly] = useState(String(before.MovesPerHour));
-  const [error, setError] = useState('');
-  const save = async () => {
-    const body = {
-      ...before,
-      Enabled: enabled,
-      Schedule: schedule.trim(),
-      TimeZone: zone.trim(),
-      MovesPerHour: Number(hourly),
-    };
-    try {
-      const query = { cas: before.ModifyIndex };
-      const { body: reply } = await api<{ Updated: boolean }>(`${URL}/configuration`, { method: 'PUT', query, body });
-      if (reply.Updated) close();
-      else setError('These settings were changed while you were editing. Cancel to see the current values.');
-    } catch (reason) {
-      setError((reason as Error).message);
-    }
-  };
-  return (
-    <Form onSubmit={() => void save()}>
-      <CheckField label="Rebalance automatically" checked={enabled} onChange={setEnabled} />
-      <TextField
-        label="Schedule"
-        mono
-        value={schedule}
-        onInput={setSchedule}
-        placeholder="0 3 * * *"
-        hint="A cron expression. Leave it empty to rebalance whenever a better placement exists."
-      />
-      <TextField label="Time zone" value={zone} onInput={setZone} placeholder="UTC" />
-      <TextField label="Allocations per hour" type="number" value={hourly} onInput={setHourly} />
-      <FormEnd error={error} cancel={close} />
-    </Form>
-  );
-}
+const Settings = ({ before, close }: { before: RebalanceConfiguration; close: () => void }) => (
+  <ObjectForm
+    noun="configuration"
+    stored={before}
+    reread={async () => (await api<RebalanceConfiguration>(`${URL}/configuration`)).body}
+    done={close}
+    valuesOf={(one = before) => ({
+      'Rebalance automatically': one.Enabled,
+      Schedule: one.Schedule,
+      'Time zone': one.TimeZone,
+      'Allocations per hour': `${one.MovesPerHour}`,
+    })}
+    request={(values, base) => [
+      `${URL}/configuration`,
+      {
+        ...base,
+        Enabled: values['Rebalance automatically'],
+        Schedule: values.Schedule.trim(),
+        TimeZone: values['Time zone'].trim(),
+        MovesPerHour: +values['Allocations per hour'],
+      },
+    ]}
+  >
+    {(field) => (
+      <>
+        <CheckField {...field('Rebalance automatically')} />
+        <TextField
+          {...field('Schedule')}
+          mono
+          placeholder="0 3 * * *"
+          hint="A cron expression. Leave it empty to rebalance whenever a better placement exists."
+        />
+        <TextField {...field('Time zone')} placeholder="UTC" />
+        <TextField {...field('Allocations per hour')} type="number" />
+      </>
+    )}
+  </ObjectForm>
+);

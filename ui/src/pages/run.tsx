@@ -1,54 +1,73 @@
 // The job editor. A job must be planned before it can run.
-import { signal } from '@preact/signals';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { followEvaluation } from '../data/actions';
+import { registerPlanned } from '../data/actions';
 import { ApiError, token } from '../data/client';
-import { type Parsed, parseJob, planJob, registerPlanned, type Source } from '../data/job_text';
+import {
+  canResume,
+  isJson,
+  type JobPlan,
+  type Parsed,
+  parseJob,
+  planJob,
+  type Source,
+  submissionOf,
+} from '../data/job_text';
 import { missingVariableCapability, namespaceFor, usePermissions } from '../data/permissions';
 import { useRead } from '../data/read';
-import type { Job, JobListStub, JobPlanResponse, JobSubmission } from '../data/types';
+import type { Job, JobListStub, JobSubmission } from '../data/types';
 import { go, param, setParams } from '../location';
-import { keepDeployed } from '../logic/editing/deployed';
+import { copyOf, sharedName } from '../logic/editing/copy';
+import { keepDeployed, keepUnedited } from '../logic/editing/deployed';
 import { variableValues } from '../logic/editing/variable_values';
+import { plural } from '../logic/format';
+import { opensOnItems } from '../logic/job_items';
 import type { Finding } from '../parts/editor';
 import { StatusIcon } from '../parts/icon';
 import { lazyPart } from '../parts/lazy';
 import { Menu } from '../parts/menu';
 import { notify } from '../parts/notice';
 import { Page } from '../parts/page';
+import { saveAs } from '../parts/save';
 import { Action } from '../parts/small';
 import { to } from '../router';
 import './run.css';
 import { Command } from './run/command';
 import { Plan } from './run/plan';
-import { Resume } from './run/resume';
 import { saveTemplate, templatePath, useBuiltIn, useTemplates } from './run/templates';
 
 const Editor = lazyPart(() => import('../parts/editor'));
 
 const PARSE_MS = 400;
 const LEADER_CHECKED_MS = 2000;
+const CHANGED =
+  'The job was changed while you were editing. The plan below compares your file with the current version.';
+
+/** `index` is the modify index of the job that the edit began with. */
+type Draft = Source & { index?: number | undefined };
 
 // The draft survives a reload and an expired sign-in.
 const draftKey = (of: string): string => `draft:${of}`;
-function draftOf(of: string): Source | undefined {
+function draftOf(of: string): Draft | undefined {
   try {
     const kept = localStorage.getItem(draftKey(of));
-    return kept ? (JSON.parse(kept) as Source) : undefined;
+    return kept ? (JSON.parse(kept) as Draft) : undefined;
   } catch {
     return undefined;
   }
 }
-function saveDraft(of: string, source: Source | undefined): void {
+function saveDraft(of: string, source: Draft | undefined): void {
   try {
     if (source) localStorage.setItem(draftKey(of), JSON.stringify(source));
     else localStorage.removeItem(draftKey(of));
   } catch {}
 }
 
-const busy = signal(false);
-
 export default function RunPage() {
+  const [resets, setResets] = useState(0);
+  return <Editing key={resets} reopen={() => setResets(resets + 1)} />;
+}
+
+function Editing({ reopen }: { reopen: () => void }) {
   const edited = param('edit');
   const copied = param('copy');
   const template = param('template');
@@ -56,7 +75,7 @@ export default function RunPage() {
   const namespace = param('namespace') || 'default';
   const older = param('version');
   const key = from ? `${edited ? 'edit' : 'copy'} ${from}@${namespace}${older && ` ${older}`}` : 'new';
-  const [begun] = useState(() => ({ key, draft: draftOf(key) }));
+  const [begun] = useState(() => ({ draft: draftOf(key) }));
   const [source, setSource] = useState<Source>(begun.draft ?? { text: '', variables: '' });
   const [content, setContent] = useState({ text: source.text });
   const latest = useRef(source);
@@ -68,7 +87,6 @@ export default function RunPage() {
   };
   const [original, setOriginal] = useState<Source | undefined>();
   const [plain, setPlain] = useState(!from);
-  const [drafted, setDrafted] = useState(!!begun.draft);
 
   // An existing job opens with its source, or with its JSON definition if it has no source.
   const url = `/v1/job/${encodeURIComponent(from)}`;
@@ -88,7 +106,7 @@ export default function RunPage() {
       ? { text: sent.Source, variables: variableValues(sent.Source, sent.VariableFlags, sent.Variables) }
       : submission.error && definition && { text: JSON.stringify({ Job: definition }, null, 2), variables: '' };
     if (found && !original) {
-      const text = copied ? renamed(found.text, `${copied}-copy`) : found.text;
+      const text = copied && definition ? copyOf(found.text, definition) : found.text;
       const whole = { text, variables: found.variables };
       setOriginal(whole);
       if (!begun.draft) load(whole);
@@ -106,8 +124,18 @@ export default function RunPage() {
 
   const reset = () => {
     saveDraft(key, undefined);
-    load(original ?? { text: '', variables: '' });
-    setDrafted(false);
+    reopen();
+  };
+  const shownIndex = (older ? versions.data?.Versions[0] : newest.data)?.JobModifyIndex;
+  // A draft without an index may be of any version.
+  const index = begun.draft ? (begun.draft.index ?? -1) : shownIndex;
+  const complete = async (job: Job): Promise<Job> => {
+    const shared = copied && definition && sharedName(job, definition);
+    if (shared)
+      throw new Error(`${copied} also has ${shared}, so the copy would get its requests. Change that name first.`);
+    if (!edited || !original || job.ID !== definition?.ID) return job;
+    const unedited = (await parseJob(original, new AbortController().signal, namespace)).job;
+    return keepDeployed(unedited ? keepUnedited(job, definition, unedited) : job, definition, original.text);
   };
   const noCommand = usePermissions().missingCapability('submit-job', 'default');
   const command = param('kind') === 'command' && !noCommand;
@@ -120,13 +148,16 @@ export default function RunPage() {
     const whole = { ...latest.current, ...next };
     latest.current = whole;
     setSource(whole);
-    saveDraft(key, whole.text.trim() && whole.text !== original?.text ? whole : undefined);
+    saveDraft(
+      key,
+      whole.text.trim() && fullSource(whole) !== (original && fullSource(original)) ? { ...whole, index } : undefined,
+    );
   };
   return (
     <Page
       title={title}
       below={
-        drafted && (
+        begun.draft && (
           <>
             This is your draft.
             <Action kind="quiet" onClick={reset}>
@@ -158,7 +189,11 @@ export default function RunPage() {
             content={content}
             change={change}
             load={(text) => load({ ...source, text })}
-            complete={(job) => keepDeployed(job, definition, original?.text ?? '', latest.current.text)}
+            complete={complete}
+            expected={(job) =>
+              !from ? undefined : edited && job.ID === edited && (job.Namespace || 'default') === namespace ? index : 0
+            }
+            reset={reset}
             edited={edited}
             done={() => saveDraft(key, undefined)}
           />
@@ -166,11 +201,6 @@ export default function RunPage() {
       )}
     </Page>
   );
-}
-
-/** Renames the job in a job file, so that the copy can run alongside the original. */
-function renamed(text: string, name: string): string {
-  return text.replace(/^(\s*job\s+)"[^"]*"/m, (_, start: string) => `${start}${JSON.stringify(name)}`);
 }
 
 interface WriteProps {
@@ -181,21 +211,24 @@ interface WriteProps {
   change: (next: Partial<Source>) => void;
   load: (text: string) => void;
   /** Adds to a parsed job what its source does not hold. */
-  complete: (job: Job) => Job;
+  complete: (job: Job) => Promise<Job>;
+  /** Returns the modify index that the stored job must have: 0 if there must be none, or undefined for any. */
+  expected: (job: Job) => number | undefined;
+  reset: () => void;
   edited: string;
   done: () => void;
 }
 
 const fullSource = (source: Source) => `${source.text}\n${source.variables}`;
 
-function Write({ source, newest, content, change, load, complete, edited, done }: WriteProps) {
+function Write({ source, newest, content, change, load, complete, expected, reset, edited, done }: WriteProps) {
   const { missingCapability, canRead, permissions } = usePermissions();
   // A token that cannot submit jobs may still be able to parse them.
   const checks = missingCapability('submit-job') ? 'parse-job' : 'submit-job';
   const checked = canRead(checks);
   const asked = namespaceFor(permissions, checks, param('namespace') || 'default');
   const [parsed, setParsed] = useState<Parsed>({ job: undefined, findings: [] });
-  const [plan, setPlan] = useState<{ response: JobPlanResponse; job: Job; of: string } | undefined>();
+  const [plan, setPlan] = useState<{ response: JobPlan; job: Job; of: string } | undefined>();
   const [problem, setProblem] = useState<{ text: string; at: number; passes: boolean } | undefined>();
   const fail = (error: Error) => {
     const passes = (error instanceof ApiError && error.status === 0) || error.message.includes('No cluster leader');
@@ -207,6 +240,8 @@ function Write({ source, newest, content, change, load, complete, edited, done }
   useEffect(() => {
     if (passed) setProblem(undefined);
   }, [passed]);
+  /** The index of a stored job that the user has chosen to overwrite. */
+  const [accepted, setAccepted] = useState(-1);
   const [jump, setJump] = useState<{ line: number; column: number } | undefined>();
   const side = useRef<HTMLDivElement>(null);
   const text = fullSource(source);
@@ -262,7 +297,6 @@ function Write({ source, newest, content, change, load, complete, edited, done }
       notify({ tone: 'off', text: `Your token lacks ${denied}` });
       return;
     }
-    busy.value = true;
     setProblem(undefined);
     // Include input that has not been rendered yet.
     const planned = newest();
@@ -275,42 +309,34 @@ function Write({ source, newest, content, change, load, complete, edited, done }
       }
       setParsed(now);
       if (now.job && !now.findings.some((one) => one.Severity !== 'warning')) {
-        const whole = complete(now.job);
+        const whole = await complete(now.job);
         setPlan({ response: await planJob(whole), job: whole, of: fullSource(planned) });
       }
     } catch (error) {
       if (isNewest()) fail(error as Error);
-    } finally {
-      busy.value = false;
     }
   };
 
-  const run = async (resume = false) => {
+  const run = async (resume: boolean) => {
     if (!current) {
       return;
     }
-    busy.value = true;
     try {
-      const { EvalID } = await registerPlanned(current.job, source, current.response.JobModifyIndex, resume);
+      const submission = submissionOf(source, !!edited);
+      if (!(await registerPlanned(current.job, current.response, resume, 'was registered', submission))) return;
       done();
-      const named = { ID: current.job.ID, Namespace: namespace };
-      void followEvaluation(named, EvalID, `Starting ${named.ID}`, `${named.ID} was registered`);
-      go(to.job(named.ID, namespace));
+      go(to.job(current.job.ID, namespace));
     } catch (error) {
-      if ((error as Error).message.includes('Enforcing job modify index')) {
-        await makePlan();
-        fail(
-          new Error(
-            'The job was changed while you were editing. The plan below compares your file with the current version.',
-          ),
-        );
-      } else {
-        fail(error as Error);
-      }
-    } finally {
-      busy.value = false;
+      const isConflict = (error as Error).message.includes('Enforcing job modify index');
+      if (isConflict) await makePlan();
+      if (!isConflict || expected(current.job) === undefined) fail(isConflict ? new Error(CHANGED) : (error as Error));
     }
   };
+  const stands = current?.response.JobModifyIndex;
+  const wanted = current && expected(current.job);
+  const isConflict = wanted !== undefined && stands !== wanted && stands !== accepted;
+  const resume = current?.response.Resume;
+  const hasItems = !!current && opensOnItems(current.job);
 
   return (
     <div class={`write ${empty ? 'empty-yet' : ''}`}>
@@ -323,7 +349,7 @@ function Write({ source, newest, content, change, load, complete, edited, done }
             onChange={(next) => change({ text: next })}
             findings={findings}
             jump={jump}
-            onRun={() => void makePlan()}
+            onRun={makePlan}
           />
         </div>
         <p class="dim leaves">
@@ -352,44 +378,54 @@ function Write({ source, newest, content, change, load, complete, edited, done }
         )}
         {/* Messages appear below the buttons, so that the buttons do not move during a click. */}
         {/* Plan is also available before parsing or after an error, and parses the file again. */}
-        {!empty && (
+        {!empty && !current && (
           <div class="row">
-            {current ? (
-              <Action
-                key="run"
-                kind="main"
-                icon="play"
-                denied={denied}
-                disabled={busy.value}
-                onClick={(event) => {
-                  // Run replaces Plan in the same position, so ignore the second click of a double click.
-                  if (event.detail < 2) void run();
-                }}
-              >
-                Run
-              </Action>
-            ) : (
-              <Action key="plan" kind="main" denied={denied} disabled={busy.value} onClick={() => void makePlan()}>
-                Plan
-              </Action>
-            )}
+            <Action kind="main" denied={denied} onClick={makePlan}>
+              Plan
+            </Action>
             <span class="dim">
-              {current
-                ? 'applies the plan below'
-                : hasErrors
-                  ? 'fix the errors below first'
-                  : 'previews the changes without applying them'}
+              {hasErrors ? 'fix the errors below first' : 'previews the changes without applying them'}
             </span>
           </div>
         )}
-        {current && (
-          <Resume
-            job={current.job}
-            plan={current.response}
-            denied={denied}
-            disabled={busy.value}
-            resume={() => void run(true)}
-          />
+        {current && isConflict && (
+          <>
+            <div class="row">
+              <Action kind="danger" onClick={() => setAccepted(stands ?? -1)}>
+                Overwrite with mine
+              </Action>
+              {wanted !== 0 && <Action onClick={reset}>Discard my changes</Action>}
+            </div>
+            <p class="problem" role="alert">
+              {wanted === 0
+                ? `The job ${current.job.ID} already exists. The plan below compares it with your file.`
+                : CHANGED}
+            </p>
+          </>
+        )}
+        {current && !isConflict && canResume(resume) && (
+          <div class="row">
+            <Action kind={hasItems ? 'main' : ''} icon="play" denied={denied} onClick={() => run(true)}>
+              {hasItems ? 'Run unfinished items' : `Continue from ${resume.Steps[0]}`}
+            </Action>
+            <span class="dim">
+              keeps the results of {resume.KeptSteps.join(', ') || plural(resume.KeptItems, 'item')}
+              {!hasItems && `, and runs ${resume.Steps.join(', ')}`}
+            </span>
+          </div>
+        )}
+        {current && !isConflict && (
+          <div class="row">
+            <Action
+              kind={hasItems && canResume(resume) ? '' : 'main'}
+              icon="play"
+              denied={denied}
+              onClick={() => run(false)}
+            >
+              {hasItems && canResume(resume) ? 'Run all items' : 'Run'}
+            </Action>
+            <span class="dim">applies the plan below</span>
+          </div>
         )}
         {problem && <p class="problem">{problem.text}</p>}
         {findings.length > 0 && (
@@ -461,13 +497,11 @@ function Tools({ source, load, job }: { source: Source; load: (text: string) => 
       load(await given.text());
     }
   };
-  const save = () => {
-    const link = document.createElement('a');
-    link.href = URL.createObjectURL(new Blob([source.text], { type: 'text/plain' }));
-    link.download = `${job?.ID.replaceAll('/', '-') || 'job'}.nomad.${source.text.trimStart().startsWith('{') ? 'json' : 'hcl'}`;
-    link.click();
-    URL.revokeObjectURL(link.href);
-  };
+  const save = () =>
+    saveAs(
+      `${job?.ID.replaceAll('/', '-') || 'job'}.nomad.${isJson(source.text) ? 'json' : 'hcl'}`,
+      new Blob([source.text], { type: 'text/plain' }),
+    );
   return (
     <div class="row">
       <Menu
@@ -497,9 +531,7 @@ function Tools({ source, load, job }: { source: Source; load: (text: string) => 
           <Action
             kind="quiet"
             denied={missingVariableCapability(permissions, 'write', 'default', templatePath(name))}
-            onClick={() =>
-              void saveTemplate(name, source.text).catch((error: Error) => notify({ tone: 'bad', text: error.message }))
-            }
+            onClick={() => saveTemplate(name, source.text)}
           >
             Save as template
           </Action>

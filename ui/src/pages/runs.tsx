@@ -1,9 +1,9 @@
 // All launches, dispatches and plain batch jobs in one list.
 
+import { useState } from 'preact/hooks';
 import { useLaunches } from '../data/jobs';
 import { useRead } from '../data/read';
 import type { JobRun, JobStatusesJob } from '../data/types';
-import { Age } from '../frame';
 import { href, namespace, param, setParams } from '../location';
 import { time } from '../logic/format';
 import { searchFilter } from '../logic/order';
@@ -23,19 +23,17 @@ const NEXT_SHOWN = 5;
 export default function RunsPage() {
   const search = param('search');
   const failed = param('failed') === 'yesterday';
+  const [since] = useState(() => new Date(Date.now() - DAY_MS).toISOString());
   const list = usePartialList<JobRun>(
     '/v1/jobs/runs',
-    { namespace: namespace.value, per_page: RUNS_MAX },
+    { namespace: namespace.value, per_page: RUNS_MAX, ...(failed && { failed, history: true, since }) },
     { topics: ['Job', 'Allocation'] },
-    () => ({ filter: searchFilter(search, ['ID', 'Verdict.Word']), failed: failed || undefined }),
+    () => ({ filter: searchFilter(search, ['ID', 'Verdict.Word']) }),
   );
-  const { data, error, at, response } = list;
-  const shown = filterRows(data ?? [], (one) => [one.ID, runStatus(one).word]).filter(
-    (one) => !failed || (['failed', 'lost'].includes(one.Status) && time(one.SubmitTime) > Date.now() - DAY_MS),
-  );
+  const { data, error, response } = list;
+  const shown = filterRows(data ?? [], (one) => [one.ID, runStatus(one).word]);
   return (
     <Page title="Runs" below={<NextLaunches />}>
-      <Age at={at} error={error} />
       {!data ? (
         <Problem error={error} what="runs" />
       ) : data.length === 0 && !search && !failed ? (
@@ -49,7 +47,7 @@ export default function RunsPage() {
             label="Runs"
             columns={runColumns(data, true).filter((one) => one.id !== 'by' || data.some((run) => run.Submitter))}
             rows={shown}
-            keyOf={(one) => `${one.ID}@${one.Namespace}`}
+            keyOf={(one) => `${one.ID}@${one.Namespace} ${one.JobVersion}`}
             linkOf={(one) => to.job(one.ID, one.Namespace)}
             total={response?.total}
             tools={

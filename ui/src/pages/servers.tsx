@@ -1,10 +1,9 @@
 // The servers, with their Raft roles, health and failure tolerance.
 import { attempt } from '../data/actions';
-import { api, open } from '../data/client';
+import { open, write } from '../data/client';
 import { usePermissions } from '../data/permissions';
 import { leaderless, useRead } from '../data/read';
 import type { OperatorHealthReply, ServerHealth, ServerMembersResponse } from '../data/types';
-import { Age } from '../frame';
 import { href } from '../location';
 import { plural, time } from '../logic/format';
 import type { Status } from '../logic/status';
@@ -33,7 +32,7 @@ function statusOf(one: ServerHealth): Status {
 /** A server's `Version` is that of Nomad's API. The member's tag has the program's own. */
 function OwnVersion({ server }: { server: ServerHealth }) {
   const { canRead } = usePermissions();
-  const { data } = useRead<ServerMembersResponse>(canRead('node:read') ? '/v1/agent/members' : '', {}, {});
+  const { data } = useRead<ServerMembersResponse>(canRead('node:read') ? '/v1/agent/members' : '', {});
   return <>{data?.Members?.find((one) => one.Name === server.Name)?.Tags?.nomad_lite}</>;
 }
 
@@ -91,7 +90,7 @@ const saveSnapshot = (): Promise<boolean> =>
 
 function Servers() {
   const { missingCapability } = usePermissions();
-  const { data, error, at } = useHealth();
+  const { data, error } = useHealth();
   return (
     <Page
       title="Servers"
@@ -107,12 +106,11 @@ function Servers() {
         )
       }
       actions={
-        <Action icon="download" denied={missingCapability('management')} onClick={() => void saveSnapshot()}>
+        <Action icon="download" denied={missingCapability('management')} onClick={() => saveSnapshot()}>
           Save a snapshot
         </Action>
       }
     >
-      <Age at={at} error={error} />
       {data ? (
         <Table
           name="servers"
@@ -138,15 +136,15 @@ async function lead(server: ServerHealth): Promise<void> {
   });
   if (reply) {
     await attempt('Transferring leadership', `${server.Name} is now the leader`, () =>
-      api('/v1/operator/raft/transfer-leadership', { method: 'PUT', query: { id: server.ID } }),
+      write('/v1/operator/raft/transfer-leadership', { query: { id: server.ID } }),
     );
   }
 }
 
 function Server({ name }: { name: string }) {
   const { missingCapability } = usePermissions();
-  const { data, error, at } = useHealth();
-  const members = useRead<ServerMembersResponse>('/v1/agent/members', {}, {});
+  const { data, error } = useHealth();
+  const members = useRead<ServerMembersResponse>('/v1/agent/members', {});
   // The CLI's links may omit the region from the name.
   const server = data?.Servers?.find((one) => one.Name === name || one.Name.replace(/\.[^.]*$/, '') === name);
   if (!server) {
@@ -189,14 +187,13 @@ function Server({ name }: { name: string }) {
             Agent log
           </Action>
           {!server.Leader && server.Voter && (
-            <Action denied={missingCapability('operator:write')} onClick={() => void lead(server)}>
+            <Action denied={missingCapability('operator:write')} onClick={() => lead(server)}>
               Make leader
             </Action>
           )}
         </>
       }
     >
-      <Age at={at} error={error} />
       <Section title="Raft">
         <Pairs
           values={{

@@ -1,7 +1,6 @@
 // The service list, and the instances of one service.
 
 import { useServices } from '../data/services';
-import { Age } from '../frame';
 import { href, namespace } from '../location';
 import { statusOf } from '../logic/status';
 import { Page, Problem } from '../parts/page';
@@ -13,7 +12,7 @@ import { isPublished, PublishedAt, ServiceDetails, serviceColumns } from './shar
 
 export default function ServicesPage({ place }: { place: Place }) {
   const list = useServices(place.namespace ?? namespace.value);
-  const { rows, error, at } = list;
+  const { rows, error } = list;
   if (place.id) {
     const service = rows?.find((one) => one.name === place.id);
     if (!service) {
@@ -46,7 +45,6 @@ export default function ServicesPage({ place }: { place: Place }) {
           </>
         }
       >
-        <Age at={at} error={error} />
         <ServiceDetails service={service} />
       </Page>
     );
@@ -55,7 +53,6 @@ export default function ServicesPage({ place }: { place: Place }) {
   const linkOf = to.service;
   return (
     <Page title="Services">
-      <Age at={at} error={error} />
       {!rows ? (
         <Problem error={error} what="services" />
       ) : rows.length === 0 ? (

@@ -1,6 +1,6 @@
 // Sign-in, permissions and appearance settings. Identity providers redirect to /ui/settings/tokens.
 import { useEffect, useState } from 'preact/hooks';
-import { api, setToken, signOut } from '../data/client';
+import { setToken, signOut, write } from '../data/client';
 import { type TokenPermissions, usePermissions } from '../data/permissions';
 import { goBack, href, param, search } from '../location';
 import { time } from '../logic/format';
@@ -13,8 +13,7 @@ import './settings.css';
 
 async function completeProvider(): Promise<void> {
   const kept = pendingSignIn();
-  const { body } = await api<{ SecretID: string }>('/v1/acl/oidc/complete-auth', {
-    method: 'PUT',
+  const { body } = await write<{ SecretID: string }>('/v1/acl/oidc/complete-auth', {
     token: '',
     body: {
       AuthMethodName: kept.method,
@@ -22,7 +21,7 @@ async function completeProvider(): Promise<void> {
       Code: param('code'),
       State: param('state'),
       RedirectURI: redirectUri(),
-      Issuer: param('iss'),
+      Iss: param('iss'),
     },
   });
   setToken(body.SecretID, 'browser');
@@ -35,7 +34,8 @@ async function completeProvider(): Promise<void> {
 export default function SettingsPage() {
   const { permissions, unknown } = usePermissions();
   const returning = search.value.has('code') && search.value.has('state');
-  const [error, setError] = useState('');
+  const refusal = [param('error'), param('error_description')].filter(Boolean).join(': ');
+  const [error, setError] = useState(refusal && `The identity provider refused the sign-in: ${refusal}`);
   // biome-ignore lint/correctness/useExhaustiveDependencies: an authorization code can be used only once
   useEffect(() => {
     if (returning) {
@@ -52,7 +52,11 @@ export default function SettingsPage() {
   const signedIn = permissions?.ACLEnabled && !permissions.Anonymous;
   return (
     <Page title="Settings">
-      {error && <p class="problem">{error}</p>}
+      {error && (
+        <p class="problem" role="alert">
+          {error}
+        </p>
+      )}
       {signedIn && permissions ? (
         <Account permissions={permissions} />
       ) : (
@@ -110,7 +114,7 @@ function Account({ permissions }: { permissions: TokenPermissions }) {
       tools={
         <Action
           onClick={() =>
-            void signOut().then(
+            signOut().then(
               () => notify({ tone: 'good', text: 'Signed out' }),
               (error: Error) => notify({ tone: 'bad', text: `Signed out only in this browser: ${error.message}` }),
             )

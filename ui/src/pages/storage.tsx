@@ -1,7 +1,7 @@
 // Volumes, their allocations, and CSI plugins.
 import type { ComponentChildren } from 'preact';
 import { attempt } from '../data/actions';
-import { api } from '../data/client';
+import { write } from '../data/client';
 import { usePermissions } from '../data/permissions';
 import { useRead } from '../data/read';
 import type {
@@ -13,9 +13,9 @@ import type {
   CSIVolume,
   HostVolume,
   HostVolumeStub,
+  JobListStub,
   NodeListStub,
 } from '../data/types';
-import { Age } from '../frame';
 import { go, href, namespace, param } from '../location';
 import { bytes, short, time } from '../logic/format';
 import type { Status } from '../logic/status';
@@ -63,12 +63,17 @@ function csiStatus(one: CSIVolListStub | CSIVolume): Status {
     : { word: 'free', tone: 'off', reason: '' };
 }
 
-const hostStatus = (one: HostVolumeStub | HostVolume): Status =>
-  one.State === 'ready'
-    ? { word: 'ready', tone: 'good', reason: '' }
-    : one.State === 'unavailable'
-      ? { word: 'unavailable', tone: 'bad', reason: 'its node is down' }
-      : { word: one.State || 'pending', tone: 'busy', reason: '' };
+/** A volume keeps its state while its node is down. */
+const hostStatus = (one: HostVolumeStub | HostVolume, nodes: NodeListStub[] | undefined): Status => {
+  const node = nodes?.find(({ ID }) => ID === one.NodeID)?.Status ?? 'ready';
+  if (node !== 'ready' || one.State === 'unavailable') {
+    return { word: 'unavailable', tone: 'bad', reason: `its node is ${node === 'ready' ? 'down' : node}` };
+  }
+  return { word: one.State || 'pending', tone: one.State === 'ready' ? 'good' : 'busy', reason: '' };
+};
+
+const useNodes = () =>
+  useRead<NodeListStub[]>(usePermissions().canRead('node:read') ? '/v1/nodes' : '', {}, { topics: ['Node'] }).data;
 
 const COLUMNS: Column<VolumeRow>[] = [
   {
@@ -154,8 +159,8 @@ function Volumes() {
   const query = { namespace: namespace.value, per_page: VOLUMES_MAX };
   const csi = useRead<CSIVolListStub[]>('/v1/volumes', { ...query, type: 'csi' }, { every: VOLUME_MS });
   const host = useRead<HostVolumeStub[]>('/v1/volumes', { ...query, type: 'host' }, { every: VOLUME_MS });
-  const nodes = useRead<NodeListStub[]>(host.data?.length ? '/v1/nodes' : '', {}, { topics: ['Node'] });
-  const nameOf = (id: string) => nodes.data?.find((one) => one.ID === id)?.Name ?? short(id);
+  const nodes = useNodes();
+  const nameOf = (id: string) => nodes?.find((one) => one.ID === id)?.Name ?? short(id);
   const rows: VolumeRow[] = [
     ...(csi.data ?? []).map((one): VolumeRow => {
       const segments = (one.Topologies ?? []).flatMap((topology) => Object.values(topology.Segments ?? {}));
@@ -179,7 +184,7 @@ function Volumes() {
         name: one.Name,
         namespace: one.Namespace,
         kind: 'dynamic',
-        status: hostStatus(one),
+        status: hostStatus(one, nodes),
         plugin: one.PluginID,
         size: one.CapacityBytes,
         where: <a href={href(to.node(one.NodeID))}>{nameOf(one.NodeID)}</a>,
@@ -191,7 +196,6 @@ function Volumes() {
   const shown = filterRows(rows, (one) => [one.name, one.id, one.kind, one.plugin, one.status.word, one.place]);
   return (
     <Page title="Storage">
-      <Age at={host.at} error={host.error} />
       <Areas tab="volumes" />
       {!csi.data || !host.data ? (
         <Problem error={csi.error ?? host.error} what="volumes" />
@@ -244,18 +248,43 @@ async function removeVolume(url: string, name: string, id: string, namespace: st
   if (
     reply &&
     (await attempt(`Deleting ${name}`, `${name} was deleted`, () =>
-      api(`${url}/${encodeURIComponent(id)}/delete`, { method: 'DELETE', query: { namespace } }),
+      write(`${url}/${encodeURIComponent(id)}/delete`, { method: 'DELETE', query: { namespace } }),
     ))
   ) {
     go('/ui/storage/volumes');
   }
 }
 
-function Users({ allocations }: { allocations: AllocListStub[] }) {
+function Users({
+  allocations,
+  volume,
+  namespace: own = '',
+}: {
+  allocations: AllocListStub[];
+  volume?: string;
+  namespace?: string;
+}) {
+  // A source with `per_alloc` lacks the volume's index.
+  const source = JSON.stringify(volume?.replace(/\[\d+\]$/, ''));
+  const { data: jobs = [] } = useRead<JobListStub[]>(
+    usePermissions().canRead('list-jobs', own) && volume ? '/v1/jobs' : '',
+    {
+      namespace: own,
+      filter: `Status != "dead" and (any TaskGroups as g { any g.Volumes as _, v { v.Source == ${source} } })`,
+    },
+    { topics: ['Job'] },
+  );
+  const others = jobs.filter((job) => !allocations.some((one) => one.JobID === job.ID));
   return (
     <Section title="Used by">
+      {others.map((job) => (
+        <p key={job.ID}>
+          The job <a href={href(to.job(job.ID, own))}>{job.ID}</a> needs this volume, but has no allocation that uses it
+          now.
+        </p>
+      ))}
       {allocations.length === 0 ? (
-        <p class="dim">No allocations are using this volume.</p>
+        others.length === 0 && <p class="dim">No allocations are using this volume.</p>
       ) : (
         <Table
           name="volume-users"
@@ -296,11 +325,12 @@ function Missing({ id, error }: { id: string; error: Parameters<typeof Problem>[
 
 function HostVolumePage({ id, namespace: own }: { id: string; namespace: string }) {
   const { missingCapability } = usePermissions();
-  const { data, error, at } = useRead<HostVolume>(
+  const { data, error } = useRead<HostVolume>(
     `/v1/volume/host/${encodeURIComponent(id)}`,
     { namespace: own },
     { every: VOLUME_MS },
   );
+  const nodes = useNodes();
   if (!data) {
     return <Missing id={id} error={error} />;
   }
@@ -310,7 +340,7 @@ function HostVolumePage({ id, namespace: own }: { id: string; namespace: string 
       title={data.Name}
       below={
         <>
-          <StatusText status={hostStatus(data)} />
+          <StatusText status={hostStatus(data, nodes)} />
           <span>
             node{' '}
             <a href={href(to.node(data.NodeID))}>
@@ -325,14 +355,13 @@ function HostVolumePage({ id, namespace: own }: { id: string; namespace: string 
         <Action
           kind="danger"
           denied={missingCapability('host-volume-delete', own)}
-          onClick={() => void removeVolume('/v1/volume/host', data.Name, data.ID, own)}
+          onClick={() => removeVolume('/v1/volume/host', data.Name, data.ID, own)}
         >
           Delete
         </Action>
       }
     >
-      <Age at={at} error={error} />
-      <Users allocations={data.Allocations ?? []} />
+      <Users allocations={data.Allocations ?? []} volume={data.Name} namespace={own} />
       <Backups name={data.Name} namespace={own} node={data.NodeID} />
       <Section title="Properties">
         <Pairs
@@ -353,7 +382,7 @@ function HostVolumePage({ id, namespace: own }: { id: string; namespace: string 
 
 function CsiVolumePage({ id, namespace: own }: { id: string; namespace: string }) {
   const { missingCapability } = usePermissions();
-  const { data, error, at } = useRead<CSIVolume & { Allocations: AllocListStub[] | null; Claims?: Claim[] | null }>(
+  const { data, error } = useRead<CSIVolume & { Allocations: AllocListStub[] | null; Claims?: Claim[] | null }>(
     `/v1/volume/csi/${encodeURIComponent(id)}`,
     { namespace: own },
     { every: VOLUME_MS },
@@ -381,17 +410,16 @@ function CsiVolumePage({ id, namespace: own }: { id: string; namespace: string }
         <Action
           kind="danger"
           denied={missingCapability('csi-write-volume', own)}
-          onClick={() => void removeVolume('/v1/volume/csi', data.Name || data.ID, data.ID, own)}
+          onClick={() => removeVolume('/v1/volume/csi', data.Name || data.ID, data.ID, own)}
         >
           Delete
         </Action>
       }
     >
-      <Age at={at} error={error} />
       {data.Claims?.length ? (
         <Claims claims={data.Claims} namespace={own} />
       ) : (
-        <Users allocations={users as AllocListStub[]} />
+        <Users allocations={users as AllocListStub[]} volume={data.ID} namespace={own} />
       )}
       <Backups name={data.ID} namespace={own} />
       <Section title="Properties">
@@ -437,10 +465,9 @@ const PLUGIN_COLUMNS: Column<CSIPluginListStub>[] = [
 ];
 
 function Plugins() {
-  const { data, error, at } = useRead<CSIPluginListStub[]>('/v1/plugins', { type: 'csi' }, { every: VOLUME_MS });
+  const { data, error } = useRead<CSIPluginListStub[]>('/v1/plugins', { type: 'csi' }, { every: VOLUME_MS });
   return (
     <Page title="Storage">
-      <Age at={at} error={error} />
       <Areas tab="plugins" />
       {!data ? (
         <Problem error={error} what="plugins" />
@@ -467,7 +494,7 @@ function Plugins() {
 }
 
 function Plugin({ id }: { id: string }) {
-  const { data, error, at } = useRead<CSIPlugin>(`/v1/plugin/csi/${encodeURIComponent(id)}`, {}, { every: VOLUME_MS });
+  const { data, error } = useRead<CSIPlugin>(`/v1/plugin/csi/${encodeURIComponent(id)}`, {}, { every: VOLUME_MS });
   if (!data) {
     return (
       <Page title={id}>
@@ -494,7 +521,6 @@ function Plugin({ id }: { id: string }) {
         </>
       }
     >
-      <Age at={at} error={error} />
       <Users allocations={data.Allocations ?? []} />
     </Page>
   );

@@ -1,7 +1,7 @@
 // A task's status, events and logs.
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { attempt, restartAlloc, signalAlloc } from '../data/actions';
-import { api } from '../data/client';
+import { write } from '../data/client';
 import { LogFeed } from '../data/logs';
 import { usePermissions } from '../data/permissions';
 import { useRead } from '../data/read';
@@ -113,10 +113,10 @@ export default function TaskPage({ place }: { place: Place }) {
             <Pause alloc={alloc} task={name} state={state} scheduled={!!spec?.Schedule} />
             {runs && (
               <>
-                <Action icon="restart" denied={lifecycle} onClick={() => void restartAlloc(alloc, name)}>
+                <Action icon="restart" denied={lifecycle} onClick={() => restartAlloc(alloc, name)}>
                   Restart
                 </Action>
-                <Action denied={lifecycle} onClick={() => void signalAlloc(alloc, 'SIGHUP', name)}>
+                <Action denied={lifecycle} onClick={() => signalAlloc(alloc, 'SIGHUP', name)}>
                   Send SIGHUP
                 </Action>
               </>
@@ -166,7 +166,7 @@ function Pause({ alloc, task, state, scheduled }: PauseProps) {
   const paused = isPaused(state);
   const set = (ScheduleState: 'pause' | 'run' | 'scheduled', doing: string, done: string) => () =>
     void attempt(`${doing} ${task}`, `${task} ${done}`, () =>
-      api(`/v1/client/allocation/${alloc.ID}/pause`, { method: 'PUT', body: { Task: task, ScheduleState } }),
+      write(`/v1/client/allocation/${alloc.ID}/pause`, { body: { Task: task, ScheduleState } }),
     );
   return (
     <>
@@ -220,7 +220,12 @@ interface TaskLogsProps {
 
 function TaskLogs({ of: { job, namespace, alloc, task }, state }: TaskLogsProps) {
   const type = param('type');
-  const feed = useMemo(() => new LogFeed({ job, namespace, alloc, task, type }), [alloc, job, namespace, task, type]);
+  const isWaiting = !!state && !state.StartedAt;
+  // biome-ignore lint/correctness/useExhaustiveDependencies: a task has no log to open until it has started
+  const feed = useMemo(
+    () => new LogFeed({ job, namespace, alloc, task, type }),
+    [alloc, job, namespace, task, type, isWaiting],
+  );
   useEffect(() => () => feed.stop(), [feed]);
   const errors = useMemo(
     () => new Set(feed.sources.value.flatMap((one, at) => (one.type === 'stderr' ? [at] : []))),
@@ -239,7 +244,6 @@ function TaskLogs({ of: { job, namespace, alloc, task }, state }: TaskLogsProps)
     }
   }, [state, feed]);
 
-  const types = type ? [type] : ['stdout', 'stderr'];
   const flags = `${type === 'stderr' ? ' -stderr' : ''} -task ${task}`;
 
   return (
@@ -248,20 +252,20 @@ function TaskLogs({ of: { job, namespace, alloc, task }, state }: TaskLogsProps)
       names={[]}
       errors={errors}
       earlier={earlier}
+      missing={feed.missing}
       empty={
-        feed.error.value ||
-        (feed.state.value === 'reading'
+        feed.state.value === 'reading' || feed.missing
           ? ''
-          : state?.StartedAt
-            ? 'The task has no output yet.'
-            : 'The task has not started yet.')
+          : isWaiting
+            ? 'The task has not started yet.'
+            : 'The task has no output yet.'
       }
       tools={
         <>
           <StreamChoice type={type} />
           <SaveLog
             name={`${job}-${task}-${short(alloc)}`}
-            sources={types.map((one) => ({ alloc, task, type: one }))}
+            request={{ job, namespace, alloc, task, type }}
             command={`nomad-lite alloc logs${flags} ${alloc} > ${task}.log`}
           />
         </>

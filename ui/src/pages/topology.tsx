@@ -3,7 +3,6 @@ import { useMemo } from 'preact/hooks';
 import { usePermissions } from '../data/permissions';
 import { useRead } from '../data/read';
 import type { AllocListStub, JobStatusesJob, NodeListStub, ResourceTotals } from '../data/types';
-import { Age } from '../frame';
 import { go, href, namespace, param, setParams } from '../location';
 import { launchOf, megabytes, megahertz, plural } from '../logic/format';
 import { reservedCpu } from '../logic/reserved';
@@ -54,7 +53,7 @@ export default function TopologyPage() {
   const by = GROUPS[param('by')] ?? (GROUPS.pool as (typeof GROUPS)[string]);
   const measure = MEASURES[param('measure')] ?? (MEASURES.memory as (typeof MEASURES)[string]);
   const job = param('job');
-  const { data, error, at } = useRead<NodeListStub[]>(
+  const { data, error } = useRead<NodeListStub[]>(
     '/v1/nodes',
     { usage: true, per_page: NODES_MAX },
     { topics: ['Node', 'Allocation'] },
@@ -112,7 +111,6 @@ export default function TopologyPage() {
   );
   return (
     <Page title="Topology" below={data && count > 0 && <span>{plural(count, 'node')}</span>}>
-      <Age at={at} error={error} />
       {!data ? (
         <Problem error={error} what="nodes" />
       ) : count === 0 ? (

@@ -1,6 +1,6 @@
 // Shows and edits a variable. Values are hidden until requested.
 import { useRef, useState } from 'preact/hooks';
-import { ApiError, api } from '../data/client';
+import { ApiError, write } from '../data/client';
 import { missingVariableCapability, usePermissions } from '../data/permissions';
 import { useRead } from '../data/read';
 import type { Namespace, VariableMetadata } from '../data/types';
@@ -9,11 +9,12 @@ import { plural, time } from '../logic/format';
 import { fromItems, type Item, itemsOfJson, itemsProblem, toItems } from '../logic/items';
 import { copyText } from '../parts/copy';
 import { ask } from '../parts/dialog';
-import { ChoiceField, Form, TextField } from '../parts/field';
+import { ChoiceField, Form, FormEnd, TextField } from '../parts/field';
 import { notify } from '../parts/notice';
 import { Page, Problem, Section } from '../parts/page';
 import { Action, Empty, Time } from '../parts/small';
 import { type Place, to } from '../router';
+import { Conflict } from './shared/conflict';
 import { useUnsaved } from './shared/unsaved';
 import { Breadcrumbs } from './variables';
 
@@ -61,7 +62,7 @@ export default function VariablePage({ place }: { place: Place }) {
       </Page>
     );
   }
-  const write =
+  const unwritable =
     missingVariableCapability(permissions, 'write', namespace, path) || (data.Lock ? 'the lock on this variable' : '');
   const remove = async () => {
     const reply = await ask({
@@ -74,7 +75,7 @@ export default function VariablePage({ place }: { place: Place }) {
       return;
     }
     try {
-      await api(urlOf(path), { method: 'DELETE', query: { namespace, cas: data.ModifyIndex } });
+      await write(urlOf(path), { method: 'DELETE', query: { namespace }, cas: data.ModifyIndex });
       notify({ tone: 'good', text: `${path} was deleted` });
       go(to.variables(path.split('/').slice(0, -1).join('/')));
     } catch (reason) {
@@ -103,13 +104,13 @@ export default function VariablePage({ place }: { place: Place }) {
       actions={
         editing ? null : (
           <>
-            <Action icon="edit" shortcut="e" denied={write} onClick={() => setParams({ edit: 'yes' })}>
+            <Action icon="edit" shortcut="e" denied={unwritable} onClick={() => setParams({ edit: 'yes' })}>
               Edit
             </Action>
             <Action
               kind="danger"
               denied={missingVariableCapability(permissions, 'destroy', namespace, path)}
-              onClick={() => void remove()}
+              onClick={() => remove()}
             >
               Delete
             </Action>
@@ -212,15 +213,15 @@ interface EditProps {
 
 function Edit({ before, gone, namespace, path: given, done }: EditProps) {
   const { permissions, missingCapability } = usePermissions();
-  const { data: namespaces = [] } = useRead<Namespace[]>(before ? '' : '/v1/namespaces', {});
+  const { data: namespaces = [] } = useRead<Namespace[]>(before ? '' : '/v1/namespaces');
   const [path, setPath] = useState(given);
-  const [place, setPlace] = useState(namespace);
+  const [place, setPlace] = useState(namespace === '*' ? 'default' : namespace);
   const [items, setItems] = useState<Item[]>(before ? toItems(before.Items ?? {}) : [{ name: '', value: '' }]);
   const [json, setJson] = useState<string | undefined>();
   const [error, setError] = useState('');
   const [other, setOther] = useState<Variable | undefined>();
-  /** The check-and-set index of the last version that the user saw. Background refreshes do not change it. */
-  const [index, setIndex] = useState(before?.ModifyIndex ?? 0);
+  /** The check-and-set index of the version that the user began with. Background refreshes do not change it. */
+  const [index] = useState(before?.ModifyIndex ?? 0);
   const [changed, setChanged] = useState(false);
   const settled = useUnsaved(changed);
 
@@ -238,40 +239,34 @@ function Edit({ before, gone, namespace, path: given, done }: EditProps) {
     setChanged(true);
     setItems(next);
   };
+  const leave = (saved?: { Path: string; Namespace: string }) => {
+    setChanged(false);
+    settled();
+    if (before) done();
+    else go(saved ? to.variable(saved.Path, saved.Namespace) : to.variables(given.replace(/\/$/, '')), 'replace');
+  };
   const compare = (mine: Item[], theirs: Variable) => {
-    setItems(mine);
+    change(mine);
     setJson(undefined);
     setOther(theirs);
-    setIndex(theirs.ModifyIndex);
   };
-  const save = async () => {
+  const save = async (cas = index) => {
     const now = current();
-    const problem = typeof now === 'string' ? now : !path.trim() ? 'A variable needs a path.' : itemsProblem(now);
-    setError(problem);
-    if (problem || typeof now === 'string') {
-      return;
-    }
+    const own = { Namespace: place, Path: path.trim() };
+    const unnamed = !own.Path ? 'A variable needs a path.' : own.Path.endsWith('/') && 'The path must end with a name.';
+    const problem = typeof now === 'string' ? now : (!before && unnamed) || itemsProblem(now);
+    if (problem || typeof now === 'string') throw new Error(problem);
     try {
-      await api(urlOf(path.trim()), {
-        method: 'PUT',
-        query: { namespace: place, cas: index },
-        body: { Namespace: place, Path: path.trim(), Items: fromItems(now) },
-      });
-      notify({ tone: 'good', text: `${path} was saved` });
-      setChanged(false);
-      settled();
-      if (before) done();
-      else go(to.variable(path.trim(), place), 'replace');
+      await write(urlOf(own.Path), { query: { namespace: place }, cas, body: { ...own, Items: fromItems(now) } });
     } catch (reason) {
-      if (reason instanceof ApiError && reason.status === 409) {
-        const theirs = JSON.parse(reason.message) as Variable;
-        // The conflict response has only the name for both locked and deleted variables.
-        if (!theirs.ModifyIndex && (!index || before?.Lock)) setError('A program holds a lock on this variable.');
-        else compare(now, theirs);
-      } else {
-        setError((reason as Error).message);
-      }
+      if (!(reason instanceof ApiError && reason.status === 409)) throw reason;
+      const theirs = JSON.parse(reason.message) as Variable;
+      // The conflict response has only the name for both locked and deleted variables.
+      if (!theirs.ModifyIndex && (!cas || before?.Lock)) throw new Error('A program holds a lock on this variable.');
+      return compare(now, theirs);
     }
+    notify({ tone: 'good', text: `${path} was saved` });
+    leave(own);
   };
   const toggleJson = () => {
     if (json === undefined) {
@@ -291,26 +286,31 @@ function Edit({ before, gone, namespace, path: given, done }: EditProps) {
   if (other) {
     return (
       <Conflict
+        noun="variable"
         mine={fromItems(items)}
-        other={other}
-        takeMine={() => {
-          setOther(undefined);
-          void save();
-        }}
-        takeTheirs={() => {
-          setOther(undefined);
-          setChanged(false);
-          settled();
-          if (before) done();
-          else go(to.variable(other.Path, other.Namespace), 'replace');
-        }}
+        stored={other.ModifyIndex ? (other.Items ?? {}) : undefined}
+        takeMine={() => save(other.ModifyIndex)}
+        takeTheirs={() => leave(other)}
         back={() => setOther(undefined)}
       />
     );
   }
+  const denied = path.trim()
+    ? missingVariableCapability(permissions, 'write', place, path.trim())
+    : missingCapability('write on variables', place);
   const newer = before && index > 0 && (gone ? { ...before, Items: null, ModifyIndex: 0 } : before);
   return (
-    <Form onSubmit={() => void save()}>
+    <Form
+      onSubmit={save}
+      end={
+        <FormEnd denied={denied} cancel={() => leave()}>
+          <span class="grow" />
+          <Action kind="quiet" onClick={toggleJson}>
+            {json === undefined ? 'Edit as JSON' : 'Edit as table'}
+          </Action>
+        </FormEnd>
+      }
+    >
       {newer && (gone || newer.ModifyIndex > index) && (
         <p class="wait-word" role="status">
           Another user has {gone ? 'deleted' : 'changed'} this variable since you opened it.{' '}
@@ -333,7 +333,6 @@ function Edit({ before, gone, namespace, path: given, done }: EditProps) {
             value={path}
             onInput={(text) => {
               setPath(text);
-              setIndex(0);
               setChanged(true);
             }}
             mono
@@ -343,12 +342,9 @@ function Edit({ before, gone, namespace, path: given, done }: EditProps) {
           {namespaces.length > 1 && (
             <ChoiceField
               label="Namespace"
-              value={place === '*' ? 'default' : place}
+              value={place}
               options={namespaces.map((one) => [one.Name, one.Name])}
-              onChange={(name) => {
-                setPlace(name);
-                setIndex(0);
-              }}
+              onChange={setPlace}
             />
           )}
         </>
@@ -415,81 +411,6 @@ function Edit({ before, gone, namespace, path: given, done }: EditProps) {
           {error}
         </p>
       )}
-      <div class="row">
-        <Action
-          type="submit"
-          kind="main"
-          denied={
-            path.trim()
-              ? missingVariableCapability(permissions, 'write', place, path.trim())
-              : missingCapability('write on variables', place)
-          }
-        >
-          Save
-        </Action>
-        <Action
-          onClick={() => {
-            setChanged(false);
-            settled();
-            if (before) done();
-            else go(to.variables(given.replace(/\/$/, '')));
-          }}
-        >
-          Cancel
-        </Action>
-        <span class="grow" />
-        <Action kind="quiet" onClick={toggleJson}>
-          {json === undefined ? 'Edit as JSON' : 'Edit as table'}
-        </Action>
-      </div>
     </Form>
-  );
-}
-
-interface ConflictProps {
-  mine: Record<string, string>;
-  other: Variable;
-  takeMine: () => void;
-  takeTheirs: () => void;
-  back: () => void;
-}
-
-/** Shows both versions after a write conflict, so that the user can choose one. */
-function Conflict({ mine, other, takeMine, takeTheirs, back }: ConflictProps) {
-  const theirs = other.Items ?? {};
-  const deleted = !other.ModifyIndex;
-  const names = [...new Set([...Object.keys(theirs), ...Object.keys(mine)])].sort();
-  const column = (title: string, values: Record<string, string>, against: Record<string, string>) => (
-    <section aria-label={title}>
-      <h3>{title}</h3>
-      <table class="items">
-        <tbody>
-          {names.map((name) => (
-            <tr key={name}>
-              <th scope="row">{name}</th>
-              <td>
-                {values[name] === undefined ? <span class="dim">not set</span> : <pre>{values[name]}</pre>}{' '}
-                {values[name] !== against[name] && <span class="wait-word">differs</span>}
-              </td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </section>
-  );
-  return (
-    <Section title={`Another user has ${deleted ? 'deleted' : 'changed'} this variable since you opened it`}>
-      <div class="versions-beside">
-        {!deleted && column('Stored version', theirs, mine)}
-        {column('Your unsaved version', mine, deleted ? mine : theirs)}
-      </div>
-      <div class="row">
-        <Action kind="main" onClick={takeMine}>
-          {deleted ? 'Create it again' : 'Overwrite with mine'}
-        </Action>
-        <Action onClick={takeTheirs}>{deleted ? 'Leave it deleted' : 'Keep theirs'}</Action>
-        <Action onClick={back}>Continue editing</Action>
-      </div>
-    </Section>
   );
 }

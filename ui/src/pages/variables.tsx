@@ -1,7 +1,6 @@
 // Lists variables as a directory tree.
 import { namespaceFor, usePermissions } from '../data/permissions';
 import type { VariableMetadata } from '../data/types';
-import { Age } from '../frame';
 import { href, namespace, param } from '../location';
 import { plural, time } from '../logic/format';
 import { searchFilter } from '../logic/order';
@@ -105,7 +104,7 @@ export default function VariablesPage({ place }: { place: Place }) {
     { every: 5000 },
     () => ({ filter: searchFilter(param('search'), ['Path', 'Namespace']) }),
   );
-  const { data, error, at } = list;
+  const { data, error } = list;
   // The filter searches all subdirectories.
   const searching = param('search') !== '';
   const found = filterRows(data ?? [], (one) => [one.Path, one.Namespace]);
@@ -130,7 +129,6 @@ export default function VariablesPage({ place }: { place: Place }) {
         </Action>
       }
     >
-      <Age at={at} error={error} />
       {!data ? (
         <Problem error={error} what="variables" />
       ) : data.length === 0 && !searching ? (

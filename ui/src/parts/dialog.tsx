@@ -31,7 +31,8 @@ export function Dialog({ title, children, onClose, wide }: DialogProps) {
       aria-label={title}
       onClose={onClose}
       onMouseDown={(event) => {
-        if (event.target === node.current) {
+        // The second click of a double click may land beside the dialog that the first has opened.
+        if (event.target === node.current && event.detail < 2) {
           node.current?.close();
         }
       }}

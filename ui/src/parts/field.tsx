@@ -1,8 +1,8 @@
 // Labeled form fields.
 import type { ComponentChildren } from 'preact';
-import { useId } from 'preact/hooks';
+import { useId, useState } from 'preact/hooks';
 import './field.css';
-import { Action } from './small';
+import { Action, Submitting } from './small';
 
 interface TextFieldProps {
   label: ComponentChildren;
@@ -116,36 +116,61 @@ export function CheckField({
   );
 }
 
+interface FormProps {
+  /** It does not run again until its promise has settled. A rejection is shown in the form. */
+  onSubmit: () => Promise<unknown>;
+  children: ComponentChildren;
+  /** The buttons, which follow the error. */
+  end?: ComponentChildren;
+  class?: string;
+}
+
 /** A form with vertically stacked fields. */
-export function Form({ onSubmit, children }: { onSubmit: () => void; children: ComponentChildren }) {
+export function Form({ onSubmit, children, end, class: name = 'form' }: FormProps) {
+  const [busy, setBusy] = useState(false);
+  const [error, setError] = useState('');
   return (
     <form
-      class="form"
+      class={name}
       onSubmit={(event) => {
         event.preventDefault();
-        onSubmit();
+        if (busy) return;
+        setBusy(true);
+        setError('');
+        onSubmit()
+          .catch((reason: Error) => setError(reason.message))
+          .finally(() => setBusy(false));
       }}
     >
-      {children}
+      <Submitting.Provider value={busy}>
+        {children}
+        {error && (
+          <p class="problem" role="alert">
+            {error}
+          </p>
+        )}
+        {end}
+      </Submitting.Provider>
     </form>
   );
 }
 
-/** Shows a form's error and its submit and cancel buttons. */
-export function FormEnd({ error, cancel, action = 'Save' }: { error: string; cancel: () => void; action?: string }) {
+interface FormEndProps {
+  action?: string;
+  denied?: string;
+  cancel: () => void;
+  /** Further buttons. */
+  children?: ComponentChildren;
+}
+
+export function FormEnd({ action = 'Save', denied = '', cancel, children }: FormEndProps) {
   return (
-    <>
-      {error && (
-        <p class="problem" role="alert">
-          {error}
-        </p>
-      )}
-      <div class="row">
-        <Action type="submit" kind="main">
-          {action}
-        </Action>
-        <Action onClick={cancel}>Cancel</Action>
-      </div>
-    </>
+    <div class="row">
+      <Action type="submit" kind="main" denied={denied}>
+        {action}
+      </Action>
+      <Action onClick={cancel}>Cancel</Action>
+      {children}
+    </div>
   );
 }

@@ -15,7 +15,7 @@ import { Action } from './small';
 
 export interface LogViewProps {
   store: LogStore;
-  /** Short source names by index. A single source has no name. */
+  /** Short source names by index, or none if the lines need no label. */
   names: string[];
   /** Sources whose lines are not shown. */
   hidden?: Set<number>;
@@ -23,6 +23,8 @@ export interface LogViewProps {
   errors: Set<number>;
   /** The message for an empty log. */
   empty: string;
+  /** Says what the lines lack. */
+  missing?: string;
   /** Loads earlier lines, or the entire log. Once the store is full, it loads only matches of `search`. */
   earlier?: ((everything: boolean, search?: RegExp) => Promise<void>) | undefined;
   tools?: preact.ComponentChildren;
@@ -88,7 +90,7 @@ function jsonOf(text: string): string[] | undefined {
   }
 }
 
-export function LogView({ store, names, hidden, errors, empty, earlier, tools, plain = false }: LogViewProps) {
+export function LogView({ store, names, hidden, errors, empty, missing, earlier, tools, plain = false }: LogViewProps) {
   const version = store.version.value;
   const box = useRef<HTMLDivElement>(null);
   const columns = useColumns(box);
@@ -304,8 +306,8 @@ export function LogView({ store, names, hidden, errors, empty, earlier, tools, p
   };
   // Derive colors from names, so that an instance has the same color across streams and visits.
   const colours = useMemo(() => {
-    const sorted = [...new Set(names)].sort();
-    return names.map((one) => sorted.indexOf(one) % COLOURS);
+    const ranks = new Map([...new Set(names)].sort().map((one, at) => [one, at % COLOURS]));
+    return names.map((one) => ranks.get(one) ?? 0);
   }, [names]);
   const position = current ? matches.indexOf(shown.indexOf(current)) + 1 : 0;
   const fresh = following ? 0 : store.appended - leftAt;
@@ -365,11 +367,16 @@ export function LogView({ store, names, hidden, errors, empty, earlier, tools, p
         <Action kind="quiet" icon="wrap" pressed={wrap} onClick={() => setParams({ wrap: wrap ? 'off' : '' })}>
           Wrap
         </Action>
+        {missing && (
+          <p class="log-missing wait-word" role="status">
+            {missing}
+          </p>
+        )}
       </div>
       <section
         ref={box}
         class={`log-box ${wrap ? 'wraps' : ''}`}
-        style={{ '--gutter': names.length > 1 ? Math.max(...names.map((one) => one.length)) + 1 : 0 }}
+        style={{ '--gutter': names.reduce((most, one) => Math.max(most, one ? one.length + 1 : 0), 0) }}
         aria-label="Log"
         tabIndex={0}
         onScroll={scrolled}
@@ -392,7 +399,7 @@ export function LogView({ store, names, hidden, errors, empty, earlier, tools, p
                 key={line.at >= 0 && !line.event ? `${line.source}:${line.at}` : `event ${at}`}
                 line={line}
                 top={(tops[at] as number) * ROW}
-                name={names.length > 1 ? names[line.source] : undefined}
+                name={names[line.source]}
                 colour={colours[line.source] ?? 0}
                 failed={errors.has(line.source)}
                 plain={plain}
@@ -466,7 +473,7 @@ function Line({ line, top, name, colour, failed, plain, current, test, unfolded,
   ].join(' ');
   return (
     <div class={classes} style={{ top: `${top}px` }} title={failed ? 'standard error' : undefined}>
-      {name !== undefined && <span class={`log-name source-${colour}`}>{name}</span>}
+      {name && <span class={`log-name source-${colour}`}>{name}</span>}
       {json && (
         <button
           type="button"

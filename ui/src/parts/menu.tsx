@@ -3,12 +3,14 @@ import { type ComponentChildren, Fragment } from 'preact';
 import { useId, useRef } from 'preact/hooks';
 import { Icon, type IconName } from './icon';
 import './menu.css';
+import { showError } from './notice';
 
 export interface MenuItem {
   text: string;
   icon?: IconName;
   href?: string;
-  onClick?: () => void;
+  /** A rejected promise is shown. */
+  onClick?: () => unknown;
   danger?: boolean;
   /** The missing capability, which disables the item. */
   denied?: string;
@@ -129,7 +131,7 @@ function Item({ item, stays, close }: { item: MenuItem; stays: boolean; close: (
         if (!stays) {
           close();
         }
-        item.onClick?.();
+        Promise.resolve(item.onClick?.()).catch(showError);
       }}
     >
       {inside}

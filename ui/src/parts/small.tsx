@@ -1,13 +1,14 @@
 // Small components for statuses, times, IDs and buttons.
 import { signal } from '@preact/signals';
-import type { ComponentChildren } from 'preact';
+import { type ComponentChildren, createContext } from 'preact';
+import { useContext, useState } from 'preact/hooks';
 import { isMember } from '../data/client';
 import { backupName, dayAndTime, exact, launchOf, relative, short } from '../logic/format';
 import type { Status } from '../logic/status';
 import { times } from '../settings';
 import { copyText } from './copy';
 import { Icon, type IconName, StatusIcon } from './icon';
-import { notify } from './notice';
+import { notify, showError } from './notice';
 import './small.css';
 
 /** The current time, updated every second. Only components that read it render again. */
@@ -69,7 +70,8 @@ interface ActionProps {
   kind?: 'main' | 'danger' | 'main danger' | 'quiet' | '';
   /** The missing capability, or "" if the action is allowed. The button stays visible so that users can discover it. */
   denied?: string;
-  onClick?: (event: MouseEvent) => void;
+  /** If it returns a promise, the button is disabled until that settles, and a rejection is shown. */
+  onClick?: (event: MouseEvent) => unknown;
   href?: string;
   label?: string;
   pressed?: boolean;
@@ -85,9 +87,32 @@ export const deniedText = (capability: string): string =>
     ? 'In a browser, members can only read, cancel and rerun their jobs'
     : `Your token lacks ${capability}`;
 
+/** True inside a form whose submission is running. */
+export const Submitting = createContext(false);
+/** Whether the last click on any button started a request. Another button may have taken that one's place since. */
+let hasStarted = false;
+
 export function Action(props: ActionProps) {
   const { children, icon, kind = '', denied, onClick, href, label, pressed, type, disabled, shortcut } = props;
   const lacks = denied && deniedText(denied);
+  const [running, setRunning] = useState(false);
+  const busy = (useContext(Submitting) && type === 'submit') || running;
+  const click = (event: MouseEvent) => {
+    // A fast request ends before the second click of a double click.
+    if (lacks || busy || (event.detail > 1 && hasStarted)) {
+      event.preventDefault();
+      event.stopPropagation();
+      // Touch devices do not show tooltips.
+      if (lacks) notify({ tone: 'off', text: lacks });
+      return;
+    }
+    const result = onClick?.(event);
+    hasStarted = type === 'submit' || result instanceof Promise;
+    if (result instanceof Promise) {
+      setRunning(true);
+      void result.catch(showError).finally(() => setRunning(false));
+    }
+  };
   const look = {
     class: `button ${kind}`,
     title: lacks ? lacks : shortcut ? `${label ?? children} (${shortcut})` : label,
@@ -112,17 +137,10 @@ export function Action(props: ActionProps) {
       {...look}
       type={type ?? 'button'}
       disabled={disabled}
-      aria-disabled={denied ? 'true' : undefined}
+      // Unlike `disabled`, this keeps the focus.
+      aria-disabled={denied || busy ? 'true' : undefined}
       aria-pressed={pressed}
-      onClick={
-        lacks
-          ? (event) => {
-              event.preventDefault();
-              // Touch devices do not show tooltips.
-              notify({ tone: 'off', text: lacks });
-            }
-          : onClick
-      }
+      onClick={click}
     >
       {inside}
     </button>

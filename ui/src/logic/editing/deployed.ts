@@ -28,12 +28,6 @@ function keepInTask(task: Task, old: Task, original: string): void {
   }
 }
 
-/** Returns true if the group's own body has a count. It goes by indentation, as generated files have it. */
-function hasCount(source: string, group: string): boolean {
-  const body = source.split(/^[ \t]*group\s+/m).find((part) => part.startsWith(`"${group}"`));
-  return body === undefined || /^( {0,6}|\t{1,2})count\s*=/m.test(body);
-}
-
 /** Keeps the values from `var set`, and the GPU that `runtime: nvidia` has reserved. */
 function keepAdditions(task: Task, old: Task, original: string): void {
   const overrides = old.Templates?.find((one) => one.DestPath === OVERRIDES);
@@ -44,22 +38,35 @@ function keepAdditions(task: Task, old: Task, original: string): void {
     task.Resources.Devices = old.Resources.Devices;
 }
 
-/** Returns `job`, parsed from `edited`, with what `deploy` and `job scale` added to `registered`, whose source is `original`. */
-export function keepDeployed(job: Job, registered: Job | undefined, original: string, edited = original): Job {
+/** Returns `job` with what `deploy` added to `registered`, whose source is `original`. */
+export function keepDeployed(job: Job, registered: Job | undefined, original: string): Job {
   // A generated file names the command. Other sources may compute an image from a variable.
   if (job.ID !== registered?.ID || !original.includes('nomad-lite deploy')) return job;
   const out = structuredClone(job);
   for (const group of out.TaskGroups ?? []) {
     const before = registered.TaskGroups?.find((one) => one.Name === group.Name);
     if (before && !group.Affinities?.length && !original.includes('affinity')) group.Affinities = before.Affinities;
-    const isCounted = group.Count !== 1 || hasCount(original, group.Name) || hasCount(edited, group.Name);
-    if (before && before.Count > 1 && !isCounted) group.Count = before.Count;
     for (const task of group.Tasks ?? []) {
       const old = before?.Tasks?.find((one) => one.Name === task.Name);
       if (!old) continue;
       keepInTask(task, old, original);
       keepAdditions(task, old, original);
     }
+  }
+  return out;
+}
+
+/**
+ * Returns `job` with the counts that scaling gave `registered`, and the meta that commands added, unless the edit changes
+ * them. `unedited` is the job of the source before the edit.
+ */
+export function keepUnedited(job: Job, registered: Job, unedited: Job): Job {
+  const out = structuredClone(job);
+  const added = Object.entries(registered.Meta ?? {}).filter(([key]) => !(key in (unedited.Meta ?? {})));
+  if (added.length > 0) out.Meta = { ...Object.fromEntries(added), ...out.Meta };
+  for (const group of out.TaskGroups ?? []) {
+    const [now, before] = [registered, unedited].map((one) => one.TaskGroups?.find(({ Name }) => Name === group.Name));
+    if (now && before?.Count === group.Count && !group.Each) group.Count = now.Count;
   }
   return out;
 }

@@ -7,6 +7,7 @@ const alloc = (ID: string, Name: string, CreateIndex: number, start: number, end
   ID,
   Name,
   CreateIndex,
+  JobVersion: 0,
   DesiredStatus: 'run',
   ClientStatus: end ? 'failed' : 'running',
   TaskStates: {
@@ -25,7 +26,11 @@ test('instances that run are shown first, or else the latest attempts', () => {
   const other = alloc('c', 'web[1]', 1, 1, 2);
   const waits = alloc('d', 'web[0]', 9, 0);
   expect(ids(currentInstances([first, second, other, waits]))).toEqual(['b', 'c']);
-  expect(ids(currentInstances([first, second, other, alloc('e', 'web[0]', 9, 5)]))).toEqual(['e']);
+  expect(ids(currentInstances([first, second, other, { ...alloc('e', 'web[0]', 9, 5), JobVersion: 1 }]))).toEqual([
+    'e',
+  ]);
+  const canary = { ...second, JobVersion: 1 };
+  expect(ids(currentInstances([alloc('old', 'web[0]', 1, 1), other, canary]))).toEqual(['old', 'b']);
   expect(currentInstances([])).toEqual([]);
 });
 

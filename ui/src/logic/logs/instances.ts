@@ -3,18 +3,25 @@ import type { AllocListStub } from '../../data/types';
 import { time } from '../format';
 import { isLive } from '../rollout';
 
-type AllocLike = Pick<AllocListStub, 'ID' | 'Name' | 'ClientStatus' | 'DesiredStatus' | 'CreateIndex' | 'TaskStates'>;
+type AllocLike = Pick<
+  AllocListStub,
+  'ID' | 'Name' | 'ClientStatus' | 'DesiredStatus' | 'CreateIndex' | 'JobVersion' | 'TaskStates'
+>;
 
-/** Returns the running instances, or the latest started attempt of each if none is running. */
+/**
+ * Returns the running instances, and the latest attempts of the newest version that have failed, such as a canary. If none
+ * is running, it returns the latest started attempt of each.
+ */
 export function currentInstances(allocations: AllocLike[]): AllocLike[] {
   const begun = allocations.filter((one) => Object.values(one.TaskStates ?? {}).some((task) => time(task.StartedAt)));
   const live = begun.filter(isLive);
-  if (live.length > 0) return live;
   const latest = new Map<string, AllocLike>();
   for (const one of begun) {
     if (one.CreateIndex > (latest.get(one.Name)?.CreateIndex ?? -1)) latest.set(one.Name, one);
   }
-  return [...latest.values()];
+  const newest = begun.reduce((most, one) => Math.max(most, one.JobVersion), 0);
+  const isCrashed = (one: AllocLike) => one.ClientStatus === 'failed' && one.JobVersion === newest;
+  return [...live, ...[...latest.values()].filter((one) => live.length === 0 || isCrashed(one))];
 }
 
 /** An offset larger than any finish time. */

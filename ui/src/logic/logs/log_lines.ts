@@ -134,6 +134,8 @@ export interface Frame {
   Offset?: number;
   FileEvent?: string;
   Error?: string;
+  /** Set if the job has more streams than the servers send. */
+  StreamLimit?: number;
 }
 
 /** Parses a stream of flat JSON objects from arbitrary chunks. */
@@ -166,6 +168,10 @@ function parsed(text: string): Frame | undefined {
     return undefined;
   }
 }
+
+/** A node keeps no record of a removed allocation that has printed nothing, so it reports it as unknown. */
+export const logProblem = (message: string): string =>
+  message.startsWith('Unknown allocation') ? 'nothing was printed, or the log was deleted' : message;
 
 export function fromBase64(text: string): Uint8Array {
   const binary = atob(text);

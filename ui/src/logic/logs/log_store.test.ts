@@ -14,10 +14,13 @@ test('dropping one source keeps the lines of others', () => {
 
 test('an unfinished line is replaced until it ends', () => {
   const store = new LogStore();
-  store.setLast(line(0, 'loading 1 %'));
-  store.setLast(line(0, 'loading 2 %'));
+  store.setLast(0, line(0, 'loading 1 %'));
+  store.setLast(0, line(0, 'loading 2 %'));
+  store.append([line(1, 'other')]);
+  expect(store.lines.map((one) => one.text)).toEqual(['loading 2 %', 'other']);
+  store.setLast(0);
   store.append([line(0, 'loaded')]);
-  expect(store.lines.map((one) => one.text)).toEqual(['loaded']);
+  expect(store.lines.map((one) => one.text)).toEqual(['other', 'loaded']);
 });
 
 test('prepended lines go directly before the lines of their source', () => {

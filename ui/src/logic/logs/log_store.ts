@@ -23,7 +23,7 @@ export class LogStore {
   held = false;
   readonly version = signal(0);
   #size = 0;
-  #open: LogLine | undefined;
+  #open = new Map<number, LogLine>();
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   #max: number;
@@ -51,7 +51,6 @@ export class LogStore {
     if (lines.length === 0) {
       return;
     }
-    this.setLast(undefined);
     for (const line of lines) {
       this.lines.push(line);
       this.#size += line.text.length;
@@ -69,13 +68,15 @@ export class LogStore {
     this.#changed();
   }
 
-  /** Sets the unterminated last line, which is replaced until it is complete. */
-  setLast(line: LogLine | undefined): void {
-    if (this.#open && this.lines.at(-1) === this.#open) {
-      this.lines.pop();
-    }
-    this.#open = line;
+  /** Sets a source's unterminated last line, which is replaced until it is complete. */
+  setLast(source: number, line?: LogLine): void {
+    const old = this.#open.get(source);
+    if (!old && !line) return;
+    const at = old ? this.lines.lastIndexOf(old) : -1;
+    if (at >= 0) this.lines.splice(at, 1);
+    this.#open.delete(source);
     if (line) {
+      this.#open.set(source, line);
       this.lines.push(line);
     }
     this.#changed();

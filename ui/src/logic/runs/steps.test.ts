@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { AllocListStub } from '../../data/types';
-import { after, firstOfInterest, layoutGraph, type Run, resumed, type Step, stepProgress, withRestarts } from './steps';
+import { after, firstOfInterest, layoutGraph, type Run, type Step, stepProgress, withRestarts } from './steps';
 
 const step = (Name: string, State: string, ...After: string[]): Step => ({
   Name,
@@ -53,17 +53,6 @@ test('dependencies on other jobs and services are not in the graph', () => {
 test('a long chain is drawn', () => {
   const steps = Array.from({ length: 500 }, (_, at) => step(`s${at}`, 'waiting', ...(at ? [`s${at - 1}`] : [])));
   expect(layoutGraph(steps).columns.length).toBe(500);
-});
-
-test('a resumed workflow keeps the results before the first changed or failed step', () => {
-  const steps = [
-    step('a', 'succeeded'),
-    step('b', 'succeeded', 'a'),
-    step('c', 'failed', 'a'),
-    step('d', 'succeeded', 'b'),
-  ];
-  expect(resumed(steps, steps, [])).toEqual({ kept: ['a', 'b', 'd'], first: ['c'] });
-  expect(resumed(steps, steps, ['b'])).toEqual({ kept: ['a'], first: ['b', 'c'] });
 });
 
 test('a step whose task keeps restarting is retrying', () => {

@@ -57,6 +57,7 @@ export const isWorkflow = (job: Job): boolean =>
 
 const TONES: Record<string, Tone> = {
   waiting: 'wait',
+  paused: 'wait',
   running: 'busy',
   // A run that repeats a failing step for hours must not look healthy.
   retrying: 'bad',
@@ -101,7 +102,7 @@ export function withRestarts(run: Run, allocations: AllocListStub[], now: number
 
 /** Returns the step to select by default: a failed one, a running one, or the latest. */
 export function firstOfInterest(steps: Step[]): Step | undefined {
-  for (const state of ['failed', 'retrying', 'running', 'stopped']) {
+  for (const state of ['failed', 'retrying', 'running', 'paused', 'stopped']) {
     const found = steps.find((one) => one.State === state);
     if (found) return found;
   }
@@ -187,25 +188,4 @@ export function layoutGraph(steps: Pick<Step, 'Name' | 'After'>[]): GraphLayout 
     });
   }
   return { columns, edges };
-}
-
-/** Returns the steps that a resumed run keeps, and those that it starts with. */
-export function resumed(
-  steps: Pick<Step, 'Name' | 'After'>[],
-  before: Pick<Step, 'Name' | 'State'>[],
-  changed: string[],
-): { kept: string[]; first: string[] } {
-  const state = new Map(before.map((one) => [one.Name, one.State]));
-  const { columns, edges } = layoutGraph(steps);
-  const reset = new Set<string>();
-  const first: string[] = [];
-  for (const name of columns.flat()) {
-    if (edges.some((one) => one.to === name && reset.has(one.from))) {
-      reset.add(name);
-    } else if (changed.includes(name) || !['succeeded', 'skipped'].includes(state.get(name) ?? '')) {
-      reset.add(name);
-      first.push(name);
-    }
-  }
-  return { kept: columns.flat().filter((name) => !reset.has(name) && state.get(name) === 'succeeded'), first };
 }

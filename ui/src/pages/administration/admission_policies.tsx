@@ -1,18 +1,11 @@
-import { useState } from 'preact/hooks';
-import { api } from '../../data/client';
 import { useRead } from '../../data/read';
 import type { SentinelPolicy, SentinelPolicyListStub } from '../../data/types';
-import { go, href } from '../../location';
-import { ChoiceField, Form, FormEnd, TextField } from '../../parts/field';
-import { notify } from '../../parts/notice';
-import { Page } from '../../parts/page';
-import { Action } from '../../parts/small';
+import { href } from '../../location';
+import { ChoiceField, TextField } from '../../parts/field';
 import type { Column } from '../../parts/table';
 import { to } from '../../router';
-import { removeObject } from '../shared/remove';
-import { useUnsaved } from '../shared/unsaved';
-import { NoObject, ObjectList } from './object';
-import type { AdministrationProps } from './props';
+import { ObjectForm } from '../shared/object_form';
+import { type AdministrationProps, type EditProps, ObjectList, ObjectPage } from './object';
 
 const KIND = 'sentinel-policies';
 
@@ -51,8 +44,8 @@ const COLUMNS: Column<SentinelPolicyListStub>[] = [
   { id: 'description', title: 'Description', cell: (one) => one.Description },
 ];
 
-export default function AdmissionPolicies({ id }: AdministrationProps) {
-  return id ? <Policy name={id} /> : <List />;
+export default function AdmissionPolicies({ id, isNew }: AdministrationProps) {
+  return id || isNew ? <One id={id} /> : <List />;
 }
 
 function List() {
@@ -73,88 +66,47 @@ function List() {
   );
 }
 
-function Policy({ name }: { name: string }) {
-  const isNew = name === 'new';
-  const read = useRead<SentinelPolicy>(isNew ? '' : `/v1/sentinel/policy/${encodeURIComponent(name)}`, {}, {});
-  if (isNew) {
-    return (
-      <Page title="New admission policy">
-        <Edit policy={undefined} />
-      </Page>
-    );
-  }
-  const policy = read.data;
-  if (!policy) {
-    return <NoObject read={read} id={name} kind={KIND} noun="policy" />;
-  }
-  return (
-    <Page
-      title={name}
-      below={<a href={href(to.administration(KIND))}>All admission policies</a>}
-      actions={
-        <Action
-          kind="danger"
-          onClick={() =>
-            void removeObject({
-              name,
-              effect: 'Jobs and volumes will no longer be checked against this policy.',
-              url: `/v1/sentinel/policy/${encodeURIComponent(name)}`,
-              back: to.administration(KIND),
-            })
-          }
-        >
-          Delete
-        </Action>
-      }
-    >
-      <Edit key={policy.ModifyIndex} policy={policy} />
-    </Page>
-  );
-}
+const One = ({ id }: { id: string }) => (
+  <ObjectPage<SentinelPolicy>
+    kind={KIND}
+    noun="admission policy"
+    list="admission policies"
+    id={id}
+    route="/v1/sentinel/policy"
+    effect="Jobs and volumes will no longer be checked against this policy."
+  >
+    {(edit) => <Edit {...edit} />}
+  </ObjectPage>
+);
 
-function Edit({ policy }: { policy: SentinelPolicy | undefined }) {
-  const [name, setName] = useState('');
-  const [description, setDescription] = useState(policy?.Description ?? '');
-  const [scope, setScope] = useState(policy?.Scope ?? 'submit-job');
-  const [level, setLevel] = useState(policy?.EnforcementLevel ?? 'advisory');
-  const [text, setText] = useState(policy?.Policy ?? EXAMPLE);
-  const [error, setError] = useState('');
-  const settled = useUnsaved(text !== (policy?.Policy ?? EXAMPLE) || description !== (policy?.Description ?? ''));
-  const save = async () => {
-    const Name = policy?.Name ?? name.trim();
-    try {
-      await api(`/v1/sentinel/policy/${encodeURIComponent(Name)}`, {
-        method: 'PUT',
-        body: { Name, Description: description, Scope: scope, EnforcementLevel: level, Policy: text },
-      });
-      notify({ tone: 'good', text: `${Name} was saved` });
-      settled();
-      go(to.administration(KIND));
-    } catch (reason) {
-      setError((reason as Error).message);
-    }
-  };
-  return (
-    <Form onSubmit={() => void save()}>
-      {!policy && <TextField label="Name" value={name} onInput={setName} required mono />}
-      <TextField label="Description" value={description} onInput={setDescription} />
-      <ChoiceField label="Scope" value={scope} options={SCOPES} onChange={setScope} />
-      <ChoiceField label="Enforcement" value={level} options={LEVELS} onChange={setLevel} />
-      <TextField
-        label="Policy"
-        value={text}
-        onInput={setText}
-        mono
-        rows={Math.min(30, text.split('\n').length + 2)}
-        hint="The policy is validated when you save it."
-      />
-      <FormEnd
-        error={error}
-        cancel={() => {
-          settled();
-          go(to.administration(KIND));
-        }}
-      />
-    </Form>
-  );
-}
+const Edit = (edit: EditProps<SentinelPolicy>) => (
+  <ObjectForm
+    {...edit}
+    valuesOf={(one) => ({
+      Name: one?.Name ?? '',
+      Description: one?.Description ?? '',
+      Scope: one?.Scope ?? 'submit-job',
+      Enforcement: one?.EnforcementLevel ?? 'advisory',
+      Policy: one?.Policy ?? EXAMPLE,
+    })}
+    request={({ Name, Enforcement, ...rest }) => [
+      `/v1/sentinel/policy/${encodeURIComponent(Name.trim())}`,
+      { ...rest, EnforcementLevel: Enforcement },
+    ]}
+  >
+    {(field, values) => (
+      <>
+        {!edit.stored && <TextField {...field('Name')} required mono />}
+        <TextField {...field('Description')} />
+        <ChoiceField {...field('Scope')} options={SCOPES} />
+        <ChoiceField {...field('Enforcement')} options={LEVELS} />
+        <TextField
+          {...field('Policy')}
+          mono
+          rows={Math.min(30, values.Policy.split('\n').length + 2)}
+          hint="The policy is validated when you save it."
+        />
+      </>
+    )}
+  </ObjectForm>
+);

@@ -2,20 +2,18 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { attempt } from '../../data/actions';
-import { api } from '../../data/client';
+import { write } from '../../data/client';
 import { useRead } from '../../data/read';
 import type { ACLAuthMethod, ACLBindingRule, ACLRole } from '../../data/types';
 import { go, href } from '../../location';
 import { CheckField, ChoiceField, Form, FormEnd, TextField } from '../../parts/field';
-import { notify } from '../../parts/notice';
-import { Page, Section } from '../../parts/page';
+import { Section } from '../../parts/page';
 import { Action } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
 import { to } from '../../router';
-import { removeObject } from '../shared/remove';
-import { useUnsaved } from '../shared/unsaved';
-import { NoObject, ObjectList } from './object';
-import type { AdministrationProps } from './props';
+import { ObjectForm } from '../shared/object_form';
+import { redirectUri } from '../shared/sign_in';
+import { type AdministrationProps, type EditProps, ObjectList, ObjectPage } from './object';
 
 type Method = Pick<ACLAuthMethod, 'Name' | 'Type' | 'Default'>;
 
@@ -35,8 +33,8 @@ const COLUMNS: Column<Method>[] = [
   { id: 'default', title: 'Default', cell: (one) => (one.Default ? 'yes' : '') },
 ];
 
-export default function AuthMethods({ id }: AdministrationProps) {
-  return id ? <One name={id} /> : <List />;
+export default function AuthMethods({ id, isNew }: AdministrationProps) {
+  return id || isNew ? <One id={id} /> : <List />;
 }
 
 function List() {
@@ -56,48 +54,29 @@ function List() {
   );
 }
 
-function One({ name }: { name: string }) {
-  const isNew = name === 'new';
-  const url = `/v1/acl/auth-method/${encodeURIComponent(name)}`;
-  const read = useRead<ACLAuthMethod>(isNew ? '' : url, {}, {});
-  if (isNew) {
-    return (
-      <Page title="New sign-in method">
-        <Edit method={undefined} />
-      </Page>
-    );
-  }
-  const method = read.data;
-  if (!method) {
-    return <NoObject read={read} id={name} kind="auth-methods" noun="sign-in method" />;
-  }
-  return (
-    <Page
-      title={name}
-      below={<a href={href(to.administration('auth-methods'))}>All sign-in methods</a>}
-      actions={
-        <Action
-          kind="danger"
-          onClick={() =>
-            void removeObject({
-              name,
-              effect: 'Users can no longer sign in with this method. Existing tokens remain valid until they expire.',
-              url,
-              back: to.administration('auth-methods'),
-            })
-          }
-        >
-          Delete
-        </Action>
-      }
-    >
-      <Rules method={name} />
-      <Section title="Settings">
-        <Edit key={method.ModifyIndex} method={method} />
-      </Section>
-    </Page>
-  );
-}
+const One = ({ id }: { id: string }) => (
+  <ObjectPage<ACLAuthMethod>
+    kind="auth-methods"
+    noun="sign-in method"
+    list="sign-in methods"
+    id={id}
+    route="/v1/acl/auth-method"
+    effect="Deletes the method and its binding rules. Existing tokens remain valid until they expire."
+  >
+    {(edit) =>
+      id ? (
+        <>
+          <Rules method={id} />
+          <Section title="Settings">
+            <Edit {...edit} />
+          </Section>
+        </>
+      ) : (
+        <Edit {...edit} />
+      )
+    }
+  </ObjectPage>
+);
 
 const GRANTS: [string, string][] = [
   ['role', 'a role'],
@@ -107,7 +86,7 @@ const GRANTS: [string, string][] = [
 
 /** Loads one binding rule, because the list returns only IDs. A method has few rules. */
 function Rule({ id, show }: { id: string; show: (rule: ACLBindingRule) => ComponentChildren }) {
-  const { data } = useRead<ACLBindingRule>(`/v1/acl/binding-rule/${id}`, {}, {});
+  const { data } = useRead<ACLBindingRule>(`/v1/acl/binding-rule/${id}`, {});
   return <>{data && show(data)}</>;
 }
 
@@ -115,7 +94,6 @@ function NewRule({ method, done }: { method: string; done: () => void }) {
   const [selector, setSelector] = useState('');
   const [type, setType] = useState('role');
   const [bound, setBound] = useState('');
-  const [error, setError] = useState('');
   const named = type !== 'management';
   const { data } = useRead<Pick<ACLRole, 'Name'>[]>(
     named ? (type === 'role' ? '/v1/acl/roles' : '/v1/acl/policies') : '',
@@ -123,18 +101,12 @@ function NewRule({ method, done }: { method: string; done: () => void }) {
   const choices = data?.map((one) => one.Name) ?? [];
   const chosen = choices.includes(bound) ? bound : (choices[0] ?? '');
   const save = async () => {
-    try {
-      await api('/v1/acl/binding-rule', {
-        method: 'PUT',
-        body: { AuthMethod: method, Selector: selector, BindType: type, BindName: named ? chosen : '' },
-      });
-      done();
-    } catch (reason) {
-      setError((reason as Error).message);
-    }
+    const body = { AuthMethod: method, Selector: selector, BindType: type, BindName: named ? chosen : '' };
+    await write('/v1/acl/binding-rule', { body });
+    done();
   };
   return (
-    <Form onSubmit={() => void save()}>
+    <Form onSubmit={save} end={<FormEnd action="Add" cancel={done} />}>
       <TextField
         label="Selector"
         value={selector}
@@ -155,25 +127,23 @@ function NewRule({ method, done }: { method: string; done: () => void }) {
             data?.length === 0 &&
             (type === 'role' ? (
               <>
-                There are no roles yet: <a href={href(to.administration('roles', 'new'))}>create one</a>, or choose a
-                policy.
+                There are no roles yet: <a href={href(to.create('roles'))}>create one</a>, or choose a policy.
               </>
             ) : (
               <>
-                There are no policies yet: <a href={href(to.administration('policies', 'new'))}>create one</a>.
+                There are no policies yet: <a href={href(to.create('policies'))}>create one</a>.
               </>
             ))
           }
         />
       )}
-      <FormEnd error={error} action="Add" cancel={done} />
     </Form>
   );
 }
 
 /** Lists a method's binding rules. A user who matches no rule cannot sign in. */
 function Rules({ method }: { method: string }) {
-  const read = useRead<ACLBindingRule[]>('/v1/acl/binding-rules', {}, {});
+  const read = useRead<ACLBindingRule[]>('/v1/acl/binding-rules', {});
   const [adding, setAdding] = useState(false);
   const rules = (read.data ?? []).filter((one) => one.AuthMethod === method);
   const columns: Column<ACLBindingRule>[] = [
@@ -204,8 +174,8 @@ function Rules({ method }: { method: string }) {
         <Action
           kind="quiet"
           onClick={() =>
-            void attempt('Removing the rule', 'The rule was removed', () =>
-              api(`/v1/acl/binding-rule/${one.ID}`, { method: 'DELETE' }),
+            attempt('Removing the rule', 'The rule was removed', () =>
+              write(`/v1/acl/binding-rule/${one.ID}`, { method: 'DELETE' }),
             ).then(() => read.refresh())
           }
         >
@@ -259,149 +229,96 @@ const fromLines = (text: string): Record<string, string> =>
   );
 const toList = (text: string): string[] => text.split(/[\s,]+/).filter(Boolean);
 
-function Edit({ method }: { method: ACLAuthMethod | undefined }) {
-  const config = method?.Config;
-  const [name, setName] = useState('');
-  const [type, setType] = useState(method?.Type.toUpperCase() ?? 'OIDC');
-  const [first, setFirst] = useState(method?.Default ?? false);
-  const [lifetime, setLifetime] = useState(method?.MaxTokenTTL ?? '8h');
-  const [discovery, setDiscovery] = useState(config?.OIDCDiscoveryURL ?? '');
-  const [keys, setKeys] = useState(config?.JWKSURL ?? '');
-  const [client, setClient] = useState(config?.OIDCClientID ?? '');
-  const [secret, setSecret] = useState('');
-  const [scopes, setScopes] = useState((config?.OIDCScopes ?? []).join(' '));
-  const [audiences, setAudiences] = useState((config?.BoundAudiences ?? []).join(' '));
-  const [returns, setReturns] = useState(
-    config?.AllowedRedirectURIs?.join('\n') ??
-      `${location.origin}${href('/ui/settings/tokens')}\nhttp://localhost:4649/oidc/callback`,
-  );
-  const [claims, setClaims] = useState(toLines(config?.ClaimMappings ?? { email: 'email' }));
-  const [lists, setLists] = useState(toLines(config?.ListClaimMappings ?? { groups: 'groups' }));
-  const [error, setError] = useState('');
-  const settled = useUnsaved(name !== '');
-  const oidc = type === 'OIDC';
-  const save = async () => {
-    const Name = method?.Name ?? name.trim();
-    try {
-      await api(method ? `/v1/acl/auth-method/${encodeURIComponent(Name)}` : '/v1/acl/auth-method', {
-        method: 'PUT',
-        body: {
-          ...method,
-          Name,
-          Type: type,
-          Default: first,
-          MaxTokenTTL: lifetime,
-          TokenLocality: method?.TokenLocality || 'local',
-          Config: {
-            ...config,
-            BoundAudiences: toList(audiences),
-            ClaimMappings: fromLines(claims),
-            ListClaimMappings: fromLines(lists),
-            ...(oidc
-              ? {
-                  OIDCDiscoveryURL: discovery.trim(),
-                  OIDCClientID: client.trim(),
-                  // Omitting the secret keeps the stored one.
-                  ...(secret ? { OIDCClientSecret: secret } : {}),
-                  OIDCScopes: toList(scopes),
-                  AllowedRedirectURIs: toList(returns),
-                }
-              : { JWKSURL: keys.trim() }),
-          },
-        },
-      });
-      notify({ tone: 'good', text: `${Name} was saved` });
-      settled();
-      go(to.administration('auth-methods', Name));
-    } catch (reason) {
-      setError((reason as Error).message);
-    }
-  };
-  return (
-    <Form onSubmit={() => void save()}>
-      {!method && (
-        <>
-          <TextField
-            label="Name"
-            value={name}
-            onInput={setName}
-            required
-            mono
-            hint="Shown on the button “Sign in with NAME”."
-          />
-          <ChoiceField
-            label="Type"
-            value={type}
-            options={[
-              ['OIDC', 'identity provider (OIDC)'],
-              ['JWT', 'signed tokens for programs (JWT)'],
-            ]}
-            onChange={setType}
-          />
-        </>
-      )}
-      {oidc ? (
-        <>
-          <TextField
-            label="Discovery URL"
-            value={discovery}
-            onInput={setDiscovery}
-            required
-            mono
-            placeholder="https://id.example.com"
-          />
-          <TextField label="Client ID" value={client} onInput={setClient} required mono />
-          <TextField
-            label="Client secret"
-            value={secret}
-            onInput={setSecret}
-            mono
-            hint={method ? 'Leave this empty to keep the current secret.' : undefined}
-          />
-          <TextField label="Scopes" value={scopes} onInput={setScopes} mono placeholder="groups" />
-          <TextField
-            label="Allowed redirect URIs"
-            value={returns}
-            onInput={setReturns}
-            rows={3}
-            mono
-            hint="The URIs of the web interface and the CLI. Register them with the provider too."
-          />
-        </>
-      ) : (
+const TYPES: [string, string][] = [
+  ['OIDC', 'identity provider (OIDC)'],
+  ['JWT', 'signed tokens for programs (JWT)'],
+];
+
+const valuesOf = (method: ACLAuthMethod | undefined, config = method?.Config) => ({
+  Name: method?.Name ?? '',
+  Type: method?.Type.toUpperCase() ?? 'OIDC',
+  'Discovery URL': config?.OIDCDiscoveryURL ?? '',
+  'Client ID': config?.OIDCClientID ?? '',
+  'Client secret': '',
+  Scopes: config?.OIDCScopes?.join(' ') ?? '',
+  'Allowed redirect URIs':
+    config?.AllowedRedirectURIs?.join('\n') ?? `${redirectUri()}\nhttp://localhost:4649/oidc/callback`,
+  'JWKS URL': config?.JWKSURL ?? '',
+  Audiences: config?.BoundAudiences?.join(' ') ?? '',
+  Claims: toLines(method ? config?.ClaimMappings : { email: 'email' }),
+  'List claims': toLines(method ? config?.ListClaimMappings : { groups: 'groups' }),
+  'Session lifetime': `${method?.MaxTokenTTL ?? '8h'}`,
+  'Use as the default method': !!method?.Default,
+});
+
+const bodyOf = (values: ReturnType<typeof valuesOf>, base: ACLAuthMethod | undefined) => ({
+  ...base,
+  Name: values.Name.trim(),
+  Type: values.Type,
+  Default: values['Use as the default method'],
+  MaxTokenTTL: values['Session lifetime'],
+  TokenLocality: base?.TokenLocality || 'local',
+  Config: {
+    ...base?.Config,
+    BoundAudiences: toList(values.Audiences),
+    ClaimMappings: fromLines(values.Claims),
+    ListClaimMappings: fromLines(values['List claims']),
+    ...(values.Type === 'OIDC'
+      ? {
+          OIDCDiscoveryURL: values['Discovery URL'].trim(),
+          OIDCClientID: values['Client ID'].trim(),
+          // The redacted secret keeps the stored one.
+          OIDCClientSecret: values['Client secret'] || base?.Config?.OIDCClientSecret,
+          OIDCScopes: toList(values.Scopes),
+          AllowedRedirectURIs: toList(values['Allowed redirect URIs']),
+        }
+      : { JWKSURL: values['JWKS URL'].trim() }),
+  },
+});
+
+const Edit = (edit: EditProps<ACLAuthMethod>) => (
+  <ObjectForm
+    {...edit}
+    valuesOf={valuesOf}
+    request={(values, base) => ['/v1/acl/auth-method', bodyOf(values, base)]}
+    // A new method needs rules, which its page has.
+    done={(saved) => (saved && !edit.stored ? go(to.administration('auth-methods', saved.body.Name)) : edit.done())}
+  >
+    {(field, values) => (
+      <>
+        {!edit.stored && <TextField {...field('Name')} required mono hint="Shown on the button “Sign in with NAME”." />}
+        {!edit.stored && <ChoiceField {...field('Type')} options={TYPES} />}
+        {values.Type === 'OIDC' ? (
+          <>
+            <TextField {...field('Discovery URL')} required mono placeholder="https://id.example.com" />
+            <TextField {...field('Client ID')} required mono />
+            <TextField
+              {...field('Client secret')}
+              mono
+              hint={edit.stored && 'Leave this empty to keep the current secret.'}
+            />
+            <TextField {...field('Scopes')} mono placeholder="groups" />
+            <TextField
+              {...field('Allowed redirect URIs')}
+              rows={3}
+              mono
+              hint="The URIs of the web interface and the CLI. Register them with the provider too."
+            />
+          </>
+        ) : (
+          <TextField {...field('JWKS URL')} mono placeholder="https://id.example.com/.well-known/jwks.json" />
+        )}
+        <TextField {...field('Audiences')} mono hint="Only tokens for these audiences are accepted." />
         <TextField
-          label="JWKS URL"
-          value={keys}
-          onInput={setKeys}
+          {...field('Claims')}
+          rows={2}
           mono
-          placeholder="https://id.example.com/.well-known/jwks.json"
+          hint="Write CLAIM = NAME. Binding rules refer to the claim as value.NAME."
         />
-      )}
-      <TextField
-        label="Audiences"
-        value={audiences}
-        onInput={setAudiences}
-        mono
-        hint="Only tokens for these audiences are accepted."
-      />
-      <TextField
-        label="Claims"
-        value={claims}
-        onInput={setClaims}
-        rows={2}
-        mono
-        hint="Write CLAIM = NAME. Binding rules refer to the claim as value.NAME."
-      />
-      <TextField label="List claims" value={lists} onInput={setLists} rows={2} mono hint="list.NAME" />
-      <TextField label="Session lifetime" value={lifetime} onInput={setLifetime} mono placeholder="8h" />
-      <CheckField label="Use as the default method" checked={first} onChange={setFirst} />
-      <FormEnd
-        error={error}
-        cancel={() => {
-          settled();
-          go(to.administration('auth-methods'));
-        }}
-      />
-    </Form>
-  );
-}
+        <TextField {...field('List claims')} rows={2} mono hint="list.NAME" />
+        <TextField {...field('Session lifetime')} mono placeholder="8h" />
+        <CheckField {...field('Use as the default method')} />
+      </>
+    )}
+  </ObjectForm>
+);

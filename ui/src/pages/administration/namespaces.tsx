@@ -1,20 +1,13 @@
-import { useState } from 'preact/hooks';
-import { api } from '../../data/client';
 import { usePermissions } from '../../data/permissions';
 import { useRead } from '../../data/read';
 import type { JobListStub, Namespace, NodePool, QuotaSpec } from '../../data/types';
-import { go, href } from '../../location';
+import { href } from '../../location';
 import { plural } from '../../logic/format';
-import { ChoiceField, Form, FormEnd, TextField } from '../../parts/field';
-import { notify } from '../../parts/notice';
-import { Page } from '../../parts/page';
-import { Action } from '../../parts/small';
+import { ChoiceField, TextField } from '../../parts/field';
 import type { Column } from '../../parts/table';
 import { to } from '../../router';
-import { removeObject } from '../shared/remove';
-import { useUnsaved } from '../shared/unsaved';
-import { NoObject, ObjectList } from './object';
-import type { AdministrationProps } from './props';
+import { ObjectForm } from '../shared/object_form';
+import { type AdministrationProps, type EditProps, ObjectList, ObjectPage } from './object';
 
 const columnsOf = (jobs: JobListStub[] | undefined): Column<Namespace>[] => [
   {
@@ -52,8 +45,8 @@ const columnsOf = (jobs: JobListStub[] | undefined): Column<Namespace>[] => [
   },
 ];
 
-export default function Namespaces({ id }: AdministrationProps) {
-  return id ? <One name={id} /> : <List />;
+export default function Namespaces({ id, isNew }: AdministrationProps) {
+  return id || isNew ? <One id={id} /> : <List />;
 }
 
 function List() {
@@ -75,155 +68,79 @@ function List() {
   );
 }
 
-function One({ name }: { name: string }) {
-  const { missingCapability } = usePermissions();
-  const isNew = name === 'new';
-  const url = `/v1/namespace/${encodeURIComponent(name)}`;
-  const read = useRead<Namespace>(isNew ? '' : url, {}, {});
-  const jobs = useRead<JobListStub[]>(isNew ? '' : '/v1/jobs', { namespace: name }, { topics: ['Job'] });
-  if (isNew) {
-    return (
-      <Page title="New namespace">
-        <Edit namespace={undefined} />
-      </Page>
-    );
-  }
-  const one = read.data;
-  if (!one) {
-    return <NoObject read={read} id={name} kind="namespaces" noun="namespace" />;
-  }
+function One({ id }: { id: string }) {
+  const denied = usePermissions().missingCapability('management');
+  const jobs = useRead<JobListStub[]>(id && '/v1/jobs', { namespace: id }, { topics: ['Job'] }).data;
   return (
-    <Page
-      title={name}
-      below={
-        <>
-          {jobs.data && (
-            <a href={href(`/ui/jobs?namespace=${encodeURIComponent(name)}`)}>{plural(jobs.data.length, 'job')}</a>
-          )}
-          <a href={href(to.administration('namespaces'))}>All namespaces</a>
-        </>
-      }
-      actions={
-        <Action
-          kind="danger"
-          denied={name === 'default' ? 'permission to delete the built-in namespace' : missingCapability('management')}
-          onClick={() =>
-            void removeObject({
-              name,
-              effect: "The namespace's variables are also deleted. All its jobs must be stopped first.",
-              url,
-              back: to.administration('namespaces'),
-              typed: true,
-            })
-          }
-        >
-          Delete
-        </Action>
+    <ObjectPage<Namespace>
+      kind="namespaces"
+      noun="namespace"
+      list="namespaces"
+      id={id}
+      route="/v1/namespace"
+      effect="Only a namespace without running jobs, variables, volumes and a quota can be deleted."
+      denied={id === 'default' ? 'permission to delete the built-in namespace' : denied}
+      typed
+      below={() =>
+        jobs && <a href={href(`/ui/jobs?namespace=${encodeURIComponent(id)}`)}>{plural(jobs.length, 'job')}</a>
       }
     >
-      <Edit key={one.ModifyIndex} namespace={one} />
-    </Page>
+      {(edit) => <Edit {...edit} denied={denied} />}
+    </ObjectPage>
   );
 }
 
-/** Converts between a list and a string such as "docker, exec". An empty list is null. */
-const toText = (names: string[] | null | undefined): string => (names ?? []).join(', ');
-const toNames = (text: string): string[] | null => {
-  const names = text
-    .split(',')
-    .map((one) => one.trim())
-    .filter(Boolean);
-  return names.length ? names : null;
-};
+/** Converts a string such as "docker, exec" to a list. An empty list is null. */
+const toNames = (text: string): string[] | null => text.match(/[^\s,]+/g);
 
-function Edit({ namespace }: { namespace: Namespace | undefined }) {
-  const { missingCapability } = usePermissions();
-  const quotas = useRead<QuotaSpec[]>(missingCapability('quota:read') ? '' : '/v1/quotas', {}, {});
-  const pools = useRead<NodePool[]>('/v1/node/pools', {}, {});
-  const [name, setName] = useState('');
-  const [description, setDescription] = useState(namespace?.Description ?? '');
-  const [quota, setQuota] = useState(namespace?.Quota ?? '');
-  const [pool, setPool] = useState(namespace?.NodePoolConfiguration?.Default ?? '');
-  const capabilities = namespace?.Capabilities;
-  const [drivers, setDrivers] = useState(toText(capabilities?.EnabledTaskDrivers));
-  const [without, setWithout] = useState(toText(capabilities?.DisabledTaskDrivers));
-  const [error, setError] = useState('');
-  const settled = useUnsaved(name !== '' || description !== (namespace?.Description ?? ''));
-  const denied = missingCapability('management');
-  const save = async () => {
-    const Name = namespace?.Name ?? name.trim();
-    try {
-      await api('/v1/namespace', {
-        method: 'PUT',
-        body: {
-          ...namespace,
-          Name,
-          Description: description,
-          Quota: quota,
-          Capabilities: {
-            ...capabilities,
-            EnabledTaskDrivers: toNames(drivers),
-            DisabledTaskDrivers: toNames(without),
-          },
-          NodePoolConfiguration: { ...namespace?.NodePoolConfiguration, Default: pool || 'default' },
-        },
-      });
-      notify({ tone: 'good', text: `${Name} was saved` });
-      settled();
-      go(to.administration('namespaces'));
-    } catch (reason) {
-      setError((reason as Error).message);
-    }
-  };
+const names = (chosen: string, all: { Name: string }[] = []): [string, string][] =>
+  [...new Set([chosen, ...all.map((one) => one.Name)].filter(Boolean))].map((one): [string, string] => [one, one]);
+
+function Edit(edit: EditProps<Namespace> & { denied: string }) {
+  const quotas = useRead<QuotaSpec[]>(usePermissions().canRead('quota:read') ? '/v1/quotas' : '').data;
+  const pools = useRead<NodePool[]>('/v1/node/pools').data;
   return (
-    <Form onSubmit={() => void save()}>
-      {!namespace && <TextField label="Name" value={name} onInput={setName} required mono />}
-      <TextField label="Description" value={description} onInput={setDescription} readOnly={!!denied} />
-      <ChoiceField
-        label="Quota"
-        value={quota}
-        disabled={!!denied}
-        options={[['', 'none (unlimited)'], ...names([quota, ...(quotas.data ?? []).map((q) => q.Name)])]}
-        onChange={setQuota}
-      />
-      <ChoiceField
-        label="Default node pool"
-        value={pool || 'default'}
-        disabled={!!denied}
-        options={names([pool || 'default', ...(pools.data ?? []).map((one) => one.Name)])}
-        onChange={setPool}
-      />
-      <TextField
-        label="Enabled task drivers"
-        value={drivers}
-        onInput={setDrivers}
-        mono
-        readOnly={!!denied}
-        placeholder="docker, exec"
-        hint="Leave this empty to allow all drivers."
-      />
-      <TextField
-        label="Disabled task drivers"
-        value={without}
-        onInput={setWithout}
-        mono
-        readOnly={!!denied}
-        placeholder="raw_exec"
-      />
-      {denied ? (
-        <p class="dim">Your token lacks {denied}, which is required to make changes.</p>
-      ) : (
-        <FormEnd
-          error={error}
-          cancel={() => {
-            settled();
-            go(to.administration('namespaces'));
-          }}
-        />
+    <ObjectForm
+      {...edit}
+      valuesOf={(one) => ({
+        Name: one?.Name ?? '',
+        Description: one?.Description ?? '',
+        Quota: one?.Quota ?? '',
+        'Default node pool': one?.NodePoolConfiguration?.Default || 'default',
+        'Enabled task drivers': one?.Capabilities?.EnabledTaskDrivers?.join(', ') ?? '',
+        'Disabled task drivers': one?.Capabilities?.DisabledTaskDrivers?.join(', ') ?? '',
+      })}
+      request={(values, base) => [
+        '/v1/namespace',
+        {
+          ...base,
+          Name: values.Name.trim(),
+          Description: values.Description,
+          Quota: values.Quota,
+          Capabilities: {
+            ...base?.Capabilities,
+            EnabledTaskDrivers: toNames(values['Enabled task drivers']),
+            DisabledTaskDrivers: toNames(values['Disabled task drivers']),
+          },
+          NodePoolConfiguration: { ...base?.NodePoolConfiguration, Default: values['Default node pool'] },
+        },
+      ]}
+    >
+      {(field, values) => (
+        <>
+          {!edit.stored && <TextField {...field('Name')} required mono />}
+          <TextField {...field('Description')} />
+          <ChoiceField {...field('Quota')} options={[['', 'none (unlimited)'], ...names(values.Quota, quotas)]} />
+          <ChoiceField {...field('Default node pool')} options={names(values['Default node pool'], pools)} />
+          <TextField
+            {...field('Enabled task drivers')}
+            mono
+            placeholder="docker, exec"
+            hint="Leave this empty to allow all drivers."
+          />
+          <TextField {...field('Disabled task drivers')} mono placeholder="raw_exec" />
+        </>
       )}
-    </Form>
+    </ObjectForm>
   );
 }
-
-const names = (all: string[]): [string, string][] =>
-  [...new Set(all.filter(Boolean))].map((one): [string, string] => [one, one]);

@@ -1,14 +1,22 @@
 // Components shared by the administration pages.
 import type { ComponentChildren } from 'preact';
+import { api } from '../../data/client';
 import { usePermissions } from '../../data/permissions';
-import type { Read } from '../../data/read';
-import { Age } from '../../frame';
-import { href } from '../../location';
+import { type Read, useRead } from '../../data/read';
+import { go, href } from '../../location';
+import { CheckField } from '../../parts/field';
 import { Page, Problem } from '../../parts/page';
 import { Action, Empty } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
 import { to } from '../../router';
 import { Filter, filterRows } from '../shared/filter';
+import { removeObject } from '../shared/remove';
+
+export interface AdministrationProps {
+  /** The object's ID, or "" for the list and for a new object. */
+  id: string;
+  isNew: boolean;
+}
 
 interface ObjectListProps<T> {
   /** The URL segment, such as `auth-methods`. */
@@ -35,12 +43,11 @@ export function ObjectList<T>(props: ObjectListProps<T>) {
     <Page
       title={title}
       actions={
-        <Action icon="plus" kind="main" denied={missingCapability(needs)} href={href(to.administration(kind, 'new'))}>
+        <Action icon="plus" kind="main" denied={missingCapability(needs)} href={href(to.create(kind))}>
           New {noun}
         </Action>
       }
     >
-      <Age at={read.at} error={read.error} />
       {!rows ? (
         <Problem error={read.error} what={title.toLowerCase()} />
       ) : rows.length === 0 ? (
@@ -69,53 +76,107 @@ export function ObjectList<T>(props: ObjectListProps<T>) {
   );
 }
 
-/** A placeholder for an object that could not be read. */
-export function NoObject({ read, id, kind, noun }: { read: Read<unknown>; id: string; kind: string; noun: string }) {
+/** What a kind's form gets from `ObjectPage`, and passes on to `ObjectForm`. */
+export interface EditProps<T> {
+  noun: string;
+  stored: T | undefined;
+  reread: () => Promise<T>;
+  done: () => void;
+}
+
+interface ObjectPageProps<T> {
+  kind: string;
+  noun: string;
+  /** The title of the list. */
+  list: string;
+  /** "" for a new object. */
+  id: string;
+  /** The route of the object, without its ID. */
+  route: string;
+  /** The consequences of deleting it. */
+  effect: string;
+  /** The capability that is missing to delete it. */
+  denied?: string;
+  /** Requires the user to type the name before deleting. */
+  typed?: boolean;
+  below?: (object: T) => ComponentChildren;
+  actions?: ComponentChildren;
+  children: (edit: EditProps<T>) => ComponentChildren;
+}
+
+/** The page that creates an object, or edits and deletes it. */
+export function ObjectPage<T extends { Name: string }>(props: ObjectPageProps<T>) {
+  const { kind, noun, list, id, route, effect, denied = '', typed = false, below, actions, children } = props;
+  const url = `${route}/${encodeURIComponent(id)}`;
+  const { data, error, refresh } = useRead<T>(id && url);
+  const back = to.administration(kind);
+  const done = () => {
+    refresh();
+    go(back);
+  };
+  const form = (data || !id) && children({ noun, stored: data, reread: async () => (await api<T>(url)).body, done });
+  const name = data?.Name || id;
   return (
-    <Page title={id}>
-      {read.error?.status === 404 ? (
-        <Empty title={`There is no ${noun} ${id}`}>
-          <a href={href(to.administration(kind))}>Back to the list</a>
-        </Empty>
-      ) : (
-        <Problem error={read.error} what={`this ${noun}`} />
-      )}
+    <Page
+      title={id ? name : `New ${noun}`}
+      below={
+        <>
+          {data && below?.(data)}
+          <a href={href(back)}>All {list}</a>
+        </>
+      }
+      actions={
+        data && (
+          <>
+            {actions}
+            <Action kind="danger" denied={denied} onClick={() => removeObject({ name, effect, url, back, typed })}>
+              Delete
+            </Action>
+          </>
+        )
+      }
+    >
+      {form ||
+        (error?.status === 404 ? (
+          <Empty title={`There is no ${noun} ${id}`} />
+        ) : (
+          <Problem error={error} what={`this ${noun}`} />
+        ))}
     </Page>
   );
 }
 
-/** A multiple-choice field of check boxes with descriptions. */
-export function MultiChoiceField({
-  title,
-  options,
-  chosen,
-  onChange,
-  none,
-}: {
-  title: string;
-  options: { id: string; name: string; description: string }[];
-  chosen: string[];
+interface MultiChoiceFieldProps {
+  label: string;
+  /** Undefined until they have loaded. Options without an ID are identified by name. */
+  options: { ID?: string; Name: string; Description: string }[] | undefined;
+  value: string[];
   onChange: (ids: string[]) => void;
   none: ComponentChildren;
-}) {
+}
+
+/** Check boxes with descriptions. A chosen option that was deleted stays listed, so that it can be removed. */
+export function MultiChoiceField({ label, options, value, onChange, none }: MultiChoiceFieldProps) {
+  const listed = new Map(options && value.map((id) => [id, { Name: id, Description: 'deleted' }]));
+  for (const one of options ?? []) listed.set(one.ID ?? one.Name, one);
   return (
     <fieldset>
-      <legend>{title}</legend>
-      {options.length === 0 && <span class="dim">{none}</span>}
-      {options.map((one) => (
-        <label key={one.id} class="check">
-          <input
-            type="checkbox"
-            checked={chosen.includes(one.id)}
-            onChange={(event) =>
-              onChange(event.currentTarget.checked ? [...chosen, one.id] : chosen.filter((id) => id !== one.id))
+      <legend>{label}</legend>
+      {options?.length === 0 && <span class="dim">{none}</span>}
+      {[...listed]
+        .sort(([, a], [, b]) => a.Name.localeCompare(b.Name))
+        .map(([id, one]) => (
+          <CheckField
+            key={id}
+            label={
+              <>
+                {one.Name} <span class="dim">{one.Description}</span>
+              </>
             }
+            checked={value.includes(id)}
+            onChange={(on) => onChange(on ? [...value, id] : value.filter((other) => other !== id))}
           />
-          <span>
-            {one.name} {one.description && <span class="dim">{one.description}</span>}
-          </span>
-        </label>
-      ))}
+        ))}
     </fieldset>
   );
 }

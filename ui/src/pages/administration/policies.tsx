@@ -1,19 +1,13 @@
-import { useState } from 'preact/hooks';
-import { api } from '../../data/client';
 import { useRead } from '../../data/read';
 import type { ACLPolicy, ACLPolicyListStub, ACLRole, ACLTokenListStub } from '../../data/types';
-import { go, href } from '../../location';
+import { href } from '../../location';
 import { plural } from '../../logic/format';
-import { Form, FormEnd, TextField } from '../../parts/field';
-import { notify } from '../../parts/notice';
-import { Page } from '../../parts/page';
+import { TextField } from '../../parts/field';
 import { Action } from '../../parts/small';
 import type { Column } from '../../parts/table';
 import { to } from '../../router';
-import { removeObject } from '../shared/remove';
-import { useUnsaved } from '../shared/unsaved';
-import { NoObject, ObjectList } from './object';
-import type { AdministrationProps } from './props';
+import { ObjectForm } from '../shared/object_form';
+import { type AdministrationProps, type EditProps, ObjectList, ObjectPage } from './object';
 
 const EXAMPLE = `# May look at everything in namespace "shop", and run jobs there.
 namespace "shop" {
@@ -55,12 +49,12 @@ const COLUMNS: Column<ACLPolicyListStub>[] = [
   },
 ];
 
-export default function Policies({ id }: AdministrationProps) {
-  return id ? <Policy name={id} /> : <List />;
+export default function Policies({ id, isNew }: AdministrationProps) {
+  return id || isNew ? <One id={id} /> : <List />;
 }
 
 function List() {
-  const read = useRead<ACLPolicyListStub[]>('/v1/acl/policies', {}, { topics: ['ACLPolicy'], every: 15_000 });
+  const read = useRead<ACLPolicyListStub[]>('/v1/acl/policies', {}, { every: 15_000 });
   return (
     <ObjectList
       kind="policies"
@@ -76,101 +70,53 @@ function List() {
   );
 }
 
-function Policy({ name }: { name: string }) {
-  const isNew = name === 'new';
-  const read = useRead<ACLPolicy>(isNew ? '' : `/v1/acl/policy/${encodeURIComponent(name)}`, {}, {});
-  const tokens = useRead<ACLTokenListStub[]>(isNew ? '' : '/v1/acl/tokens', {}, {});
-  const roles = useRead<ACLRole[]>(isNew ? '' : '/v1/acl/roles', {}, {});
-  if (isNew) {
-    return (
-      <Page title="New policy">
-        <Edit policy={undefined} />
-      </Page>
-    );
-  }
-  const policy = read.data;
-  if (!policy) {
-    return <NoObject read={read} id={name} kind="policies" noun="policy" />;
-  }
+function One({ id }: { id: string }) {
+  const tokens = useRead<ACLTokenListStub[]>(id && '/v1/acl/tokens').data;
+  const roles = useRead<ACLRole[]>(id && '/v1/acl/roles').data;
   const used = [
-    plural((tokens.data ?? []).filter((one) => one.Policies?.includes(name)).length, 'token'),
-    plural((roles.data ?? []).filter((one) => one.Policies?.some((link) => link.Name === name)).length, 'role'),
-  ];
+    plural((tokens ?? []).filter((one) => one.Policies?.includes(id)).length, 'token'),
+    plural((roles ?? []).filter((one) => one.Policies?.some((link) => link.Name === id)).length, 'role'),
+  ].join(' and ');
   return (
-    <Page
-      title={name}
-      below={
-        <>
-          {tokens.data && roles.data && <span>used by {used.join(' and ')}</span>}
-          <a href={href(to.administration('policies'))}>All policies</a>
-        </>
-      }
+    <ObjectPage<ACLPolicy>
+      kind="policies"
+      noun="policy"
+      list="policies"
+      id={id}
+      route="/v1/acl/policy"
+      effect={`${used} immediately lose the capabilities that this policy grants.`}
+      below={() => tokens && roles && <span>used by {used}</span>}
       actions={
-        <>
-          <Action icon="plus" href={href(`${to.administration('tokens', 'new')}?policy=${encodeURIComponent(name)}`)}>
-            Token with this policy
-          </Action>
-          <Action
-            kind="danger"
-            onClick={() =>
-              void removeObject({
-                name,
-                effect: `${used.join(' and ')} immediately lose the capabilities that this policy grants.`,
-                url: `/v1/acl/policy/${encodeURIComponent(name)}`,
-                back: to.administration('policies'),
-              })
-            }
-          >
-            Delete
-          </Action>
-        </>
+        <Action icon="plus" href={href(`${to.create('tokens')}?policy=${encodeURIComponent(id)}`)}>
+          Token with this policy
+        </Action>
       }
     >
-      <Edit key={policy.ModifyIndex} policy={policy} />
-    </Page>
+      {(edit) => <Edit {...edit} />}
+    </ObjectPage>
   );
 }
 
-function Edit({ policy }: { policy: ACLPolicy | undefined }) {
-  const [name, setName] = useState('');
-  const [description, setDescription] = useState(policy?.Description ?? '');
-  const [rules, setRules] = useState(policy?.Rules ?? EXAMPLE);
-  const [error, setError] = useState('');
-  const settled = useUnsaved(rules !== (policy?.Rules ?? EXAMPLE) || description !== (policy?.Description ?? ''));
-  const save = async () => {
-    const Name = policy?.Name ?? name.trim();
-    try {
-      await api(`/v1/acl/policy/${encodeURIComponent(Name)}`, {
-        method: 'PUT',
-        body: { Name, Description: description, Rules: rules, JobACL: policy?.JobACL ?? null },
-        ...(policy ? { query: { cas: policy.ModifyIndex } } : {}),
-      });
-      notify({ tone: 'good', text: `${Name} was saved` });
-      settled();
-      go(to.administration('policies'));
-    } catch (reason) {
-      setError((reason as Error).message);
-    }
-  };
-  return (
-    <Form onSubmit={() => void save()}>
-      {!policy && <TextField label="Name" value={name} onInput={setName} required mono />}
-      <TextField label="Description" value={description} onInput={setDescription} />
-      <TextField
-        label="Rules"
-        value={rules}
-        onInput={setRules}
-        mono
-        rows={Math.min(30, rules.split('\n').length + 2)}
-        hint="The rules are validated when you save them."
-      />
-      <FormEnd
-        error={error}
-        cancel={() => {
-          settled();
-          go(to.administration('policies'));
-        }}
-      />
-    </Form>
-  );
-}
+const Edit = (edit: EditProps<ACLPolicy>) => (
+  <ObjectForm
+    {...edit}
+    valuesOf={(one) => ({ Name: one?.Name ?? '', Description: one?.Description ?? '', Rules: one?.Rules ?? EXAMPLE })}
+    request={(values, base) => [
+      `/v1/acl/policy/${encodeURIComponent(values.Name.trim())}`,
+      { ...values, Name: values.Name.trim(), JobACL: base?.JobACL ?? null },
+    ]}
+  >
+    {(field, values) => (
+      <>
+        {!edit.stored && <TextField {...field('Name')} required mono />}
+        <TextField {...field('Description')} />
+        <TextField
+          {...field('Rules')}
+          mono
+          rows={Math.min(30, values.Rules.split('\n').length + 2)}
+          hint="The rules are validated when you save them."
+        />
+      </>
+    )}
+  </ObjectForm>
+);

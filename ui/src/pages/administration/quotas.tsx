@@ -1,22 +1,16 @@
-import { useState } from 'preact/hooks';
-import { api } from '../../data/client';
 import { usePermissions } from '../../data/permissions';
 import { useRead } from '../../data/read';
 import type { Namespace, QuotaLimit, QuotaSpec, QuotaUsage } from '../../data/types';
-import { go, href } from '../../location';
+import { href } from '../../location';
 import { megabytes, megahertz } from '../../logic/format';
 import { UsageBar } from '../../parts/bar';
-import { Form, FormEnd, TextField } from '../../parts/field';
-import { notify } from '../../parts/notice';
-import { Page, Section } from '../../parts/page';
-import { Action } from '../../parts/small';
+import { TextField } from '../../parts/field';
+import { Section } from '../../parts/page';
 import type { Column } from '../../parts/table';
 import { to } from '../../router';
 import { settings } from '../../settings';
-import { removeObject } from '../shared/remove';
-import { useUnsaved } from '../shared/unsaved';
-import { NoObject, ObjectList } from './object';
-import type { AdministrationProps } from './props';
+import { ObjectForm } from '../shared/object_form';
+import { type AdministrationProps, type EditProps, ObjectList, ObjectPage } from './object';
 
 type Measure = 'CPU' | 'MemoryMB';
 
@@ -66,8 +60,8 @@ function columnsOf(usages: QuotaUsage[], namespaces: Namespace[]): Column<QuotaS
   ];
 }
 
-export default function Quotas({ id }: AdministrationProps) {
-  return id ? <One name={id} /> : <List />;
+export default function Quotas({ id, isNew }: AdministrationProps) {
+  return id || isNew ? <One id={id} /> : <List />;
 }
 
 const useUsages = () => useRead<QuotaUsage[]>('/v1/quota-usages', {}, { topics: ['Allocation'] }).data ?? [];
@@ -91,118 +85,74 @@ function List() {
   );
 }
 
-function One({ name }: { name: string }) {
-  const { missingCapability } = usePermissions();
-  const isNew = name === 'new';
-  const url = `/v1/quota/${encodeURIComponent(name)}`;
-  const read = useRead<QuotaSpec>(isNew ? '' : url, {}, {});
-  const usage = useUsages().find((one) => one.Name === name);
-  if (isNew) {
-    return (
-      <Page title="New quota">
-        <Edit quota={undefined} />
-      </Page>
-    );
-  }
-  const quota = read.data;
-  if (!quota) {
-    return <NoObject read={read} id={name} kind="quotas" noun="quota" />;
-  }
+function One({ id }: { id: string }) {
+  const denied = usePermissions().missingCapability('quota:write');
+  const usage = useUsages().find((one) => one.Name === id);
   return (
-    <Page
-      title={name}
-      below={<a href={href(to.administration('quotas'))}>All quotas</a>}
-      actions={
-        <Action
-          kind="danger"
-          denied={missingCapability('quota:write')}
-          onClick={() =>
-            void removeObject({
-              name,
-              effect: 'A quota can be deleted only if no namespace uses it.',
-              url,
-              back: to.administration('quotas'),
-            })
-          }
-        >
-          Delete
-        </Action>
-      }
+    <ObjectPage<QuotaSpec>
+      kind="quotas"
+      noun="quota"
+      list="quotas"
+      id={id}
+      route="/v1/quota"
+      effect="A quota can be deleted only if no namespace uses it."
+      denied={denied}
     >
-      <Section title="In use">
-        <div class="row">
-          <Used quota={quota} usage={usage} what="CPU" />
-          <Used quota={quota} usage={usage} what="MemoryMB" />
-        </div>
-      </Section>
-      <Edit key={quota.ModifyIndex} quota={quota} />
-    </Page>
-  );
-}
-
-const textOf = (value: number | null | undefined): string => (value ? String(value) : '');
-
-function Edit({ quota }: { quota: QuotaSpec | undefined }) {
-  const { missingCapability } = usePermissions();
-  const before = limitOf(quota);
-  const [name, setName] = useState('');
-  const [description, setDescription] = useState(quota?.Description ?? '');
-  const [cpu, setCpu] = useState(textOf(before?.RegionLimit?.CPU));
-  const [memory, setMemory] = useState(textOf(before?.RegionLimit?.MemoryMB));
-  const [variables, setVariables] = useState(textOf(before?.VariablesLimit));
-  const [error, setError] = useState('');
-  const settled = useUnsaved(name !== '' || cpu !== textOf(before?.RegionLimit?.CPU));
-  const denied = missingCapability('quota:write');
-  const save = async () => {
-    const Name = quota?.Name ?? name.trim();
-    const limit = {
-      ...before,
-      Region: before?.Region ?? settings.region,
-      RegionLimit: { ...before?.RegionLimit, CPU: Number(cpu) || 0, MemoryMB: Number(memory) || 0 },
-      VariablesLimit: Number(variables) || 0,
-    };
-    const others = (quota?.Limits ?? []).filter((one) => one !== before);
-    try {
-      await api('/v1/quota', { method: 'PUT', body: { Name, Description: description, Limits: [limit, ...others] } });
-      notify({ tone: 'good', text: `${Name} was saved` });
-      settled();
-      go(to.administration('quotas'));
-    } catch (reason) {
-      setError((reason as Error).message);
-    }
-  };
-  return (
-    <Form onSubmit={() => void save()}>
-      {!quota && <TextField label="Name" value={name} onInput={setName} required mono />}
-      <TextField label="Description" value={description} onInput={setDescription} readOnly={!!denied} />
-      <TextField
-        label="CPU in MHz"
-        type="number"
-        value={cpu}
-        onInput={setCpu}
-        readOnly={!!denied}
-        hint="Leave this empty for no limit, or enter -1 to allow none."
-      />
-      <TextField label="Memory in MB" type="number" value={memory} onInput={setMemory} readOnly={!!denied} />
-      <TextField
-        label="Variables in MB"
-        type="number"
-        value={variables}
-        onInput={setVariables}
-        readOnly={!!denied}
-        hint="The total size of the variables in this quota's namespaces."
-      />
-      {denied ? (
-        <p class="dim">Your token lacks {denied}, which is required to make changes.</p>
-      ) : (
-        <FormEnd
-          error={error}
-          cancel={() => {
-            settled();
-            go(to.administration('quotas'));
-          }}
-        />
+      {(edit) => (
+        <>
+          {edit.stored && (
+            <Section title="In use">
+              <div class="row">
+                <Used quota={edit.stored} usage={usage} what="CPU" />
+                <Used quota={edit.stored} usage={usage} what="MemoryMB" />
+              </div>
+            </Section>
+          )}
+          <Edit {...edit} denied={denied} />
+        </>
       )}
-    </Form>
+    </ObjectPage>
   );
 }
+
+const Edit = (edit: EditProps<QuotaSpec> & { denied: string }) => (
+  <ObjectForm
+    {...edit}
+    valuesOf={(one) => ({
+      Name: one?.Name ?? '',
+      Description: one?.Description ?? '',
+      'CPU in MHz': `${limitOf(one)?.RegionLimit?.CPU || ''}`,
+      'Memory in MB': `${limitOf(one)?.RegionLimit?.MemoryMB || ''}`,
+      'Variables in MB': `${limitOf(one)?.VariablesLimit || ''}`,
+    })}
+    request={(values, base) => {
+      const before = limitOf(base);
+      const limit = {
+        ...before,
+        Region: before?.Region ?? settings.region,
+        RegionLimit: { ...before?.RegionLimit, CPU: +values['CPU in MHz'], MemoryMB: +values['Memory in MB'] },
+        VariablesLimit: +values['Variables in MB'],
+      };
+      const Limits = [limit, ...(base?.Limits ?? []).filter((one) => one !== before)];
+      return ['/v1/quota', { Name: values.Name.trim(), Description: values.Description, Limits }];
+    }}
+  >
+    {(field) => (
+      <>
+        {!edit.stored && <TextField {...field('Name')} required mono />}
+        <TextField {...field('Description')} />
+        <TextField
+          {...field('CPU in MHz')}
+          type="number"
+          hint="Leave this empty for no limit, or enter -1 to allow none."
+        />
+        <TextField {...field('Memory in MB')} type="number" />
+        <TextField
+          {...field('Variables in MB')}
+          type="number"
+          hint="The total size of the variables in this quota's namespaces."
+        />
+      </>
+    )}
+  </ObjectForm>
+);

@@ -1,21 +1,17 @@
 import { useState } from 'preact/hooks';
-import { api } from '../../data/client';
 import { useRead } from '../../data/read';
 import type { ACLPolicyListStub, ACLRole, ACLToken, ACLTokenListStub } from '../../data/types';
-import { go, href, param } from '../../location';
+import { href, param } from '../../location';
 import { short, time } from '../../logic/format';
 import { copyText } from '../../parts/copy';
-import { CheckField, ChoiceField, Form, FormEnd, TextField } from '../../parts/field';
-import { notify } from '../../parts/notice';
+import { CheckField, ChoiceField, TextField } from '../../parts/field';
 import { Page, Section } from '../../parts/page';
 import { Secret } from '../../parts/secret';
 import { Action, Id, now, Time } from '../../parts/small';
 import type { Column } from '../../parts/table';
 import { to } from '../../router';
-import { removeObject } from '../shared/remove';
-import { useUnsaved } from '../shared/unsaved';
-import { MultiChoiceField, NoObject, ObjectList } from './object';
-import type { AdministrationProps } from './props';
+import { ObjectForm } from '../shared/object_form';
+import { type AdministrationProps, type EditProps, MultiChoiceField, ObjectList, ObjectPage } from './object';
 
 const grants = (one: ACLTokenListStub): string =>
   one.Type === 'management'
@@ -63,8 +59,8 @@ const COLUMNS: Column<ACLTokenListStub>[] = [
   },
 ];
 
-export default function Tokens({ id }: AdministrationProps) {
-  return id ? <Token id={id} /> : <List />;
+export default function Tokens({ id, isNew }: AdministrationProps) {
+  return id || isNew ? <One id={id} /> : <List />;
 }
 
 function List() {
@@ -84,9 +80,7 @@ function List() {
   );
 }
 
-function Token({ id }: { id: string }) {
-  const isNew = id === 'new';
-  const read = useRead<ACLToken>(isNew ? '' : `/v1/acl/token/${id}`, {}, {});
+function One({ id }: { id: string }) {
   const [made, setMade] = useState<ACLToken | undefined>();
   if (made) {
     return (
@@ -103,22 +97,15 @@ function Token({ id }: { id: string }) {
       </Page>
     );
   }
-  if (isNew) {
-    return (
-      <Page title="New token">
-        <Edit token={undefined} done={setMade} />
-      </Page>
-    );
-  }
-  const token = read.data;
-  if (!token) {
-    return <NoObject read={read} id={id} kind="tokens" noun="token" />;
-  }
-  const name = token.Name || `token ${short(token.AccessorID)}`;
   return (
-    <Page
-      title={name}
-      below={
+    <ObjectPage<ACLToken>
+      kind="tokens"
+      noun="token"
+      list="tokens"
+      id={id}
+      route="/v1/acl/token"
+      effect="Requests that use this token will be denied."
+      below={(token) => (
         <>
           <span>{token.Type}</span>
           <span>
@@ -128,140 +115,94 @@ function Token({ id }: { id: string }) {
             expires <Expiry token={token} />
           </span>
           <Id id={token.AccessorID} />
-          <a href={href(to.administration('tokens'))}>All tokens</a>
         </>
-      }
-      actions={
-        <Action
-          kind="danger"
-          onClick={() =>
-            void removeObject({
-              name,
-              effect: 'Requests that use this token will be denied.',
-              url: `/v1/acl/token/${token.AccessorID}`,
-              back: to.administration('tokens'),
-            })
-          }
-        >
-          Delete
-        </Action>
-      }
-    >
-      {token.SecretID && (
-        <Section title="Secret">
-          <p class="row">
-            <Secret name="secret" value={token.SecretID} />
-          </p>
-        </Section>
       )}
-      <Edit key={token.ModifyIndex} token={token} done={() => go(to.administration('tokens'))} />
-    </Page>
+    >
+      {(edit) => (
+        <>
+          {edit.stored?.SecretID && (
+            <Section title="Secret">
+              <p class="row">
+                <Secret name="secret" value={edit.stored.SecretID} />
+              </p>
+            </Section>
+          )}
+          <Edit {...edit} created={setMade} />
+        </>
+      )}
+    </ObjectPage>
   );
 }
 
-const LIFETIMES: [string, string][] = [
-  ['', 'until it is deleted'],
-  ['1h', '1 hour'],
-  ['24h', '1 day'],
-  ['168h', '1 week'],
-  ['720h', '30 days'],
-  ['8760h', '1 year'],
+const TYPES: [string, string][] = [
+  ['client', 'limited by policies and roles'],
+  ['management', 'full access (management token)'],
 ];
 
-function Edit({ token, done }: { token: ACLToken | undefined; done: (saved: ACLToken) => void }) {
-  const policies = useRead<ACLPolicyListStub[]>('/v1/acl/policies', {}, {});
-  const roles = useRead<ACLRole[]>('/v1/acl/roles', {}, {});
-  const [name, setName] = useState(token?.Name ?? '');
-  const [type, setType] = useState(token?.Type ?? 'client');
-  const [lifetime, setLifetime] = useState('24h');
-  const [global, setGlobal] = useState(false);
-  const [itsPolicies, setPolicies] = useState(token?.Policies ?? [param('policy')].filter(Boolean));
-  const [itsRoles, setRoles] = useState(token?.Roles?.map((one) => one.ID) ?? [param('role')].filter(Boolean));
-  const [error, setError] = useState('');
-  const settled = useUnsaved(name !== (token?.Name ?? ''));
-  const save = async () => {
-    if (type === 'client' && itsPolicies.length + itsRoles.length === 0) {
-      setError('Select a policy or a role. Without one, the token has no permissions.');
-      return;
-    }
-    const client = type === 'client';
-    const body = {
-      Name: name,
-      Type: type,
-      Policies: client ? itsPolicies : null,
-      Roles: client ? itsRoles.map((ID) => ({ ID })) : null,
-      ...(token
-        ? { AccessorID: token.AccessorID, SecretID: token.SecretID, Global: token.Global }
-        : { Global: global, ...(lifetime ? { ExpirationTTL: lifetime } : {}) }),
-    };
-    try {
-      const response = await api<ACLToken>(token ? `/v1/acl/token/${token.AccessorID}` : '/v1/acl/token', {
-        method: 'PUT',
-        body,
-      });
-      notify({ tone: 'good', text: `${name || 'The token'} was saved` });
-      settled();
-      done(response.body);
-    } catch (reason) {
-      setError((reason as Error).message);
-    }
-  };
+function Edit({ created, ...edit }: EditProps<ACLToken> & { created: (token: ACLToken) => void }) {
+  const policies = useRead<ACLPolicyListStub[]>('/v1/acl/policies').data;
+  const roles = useRead<ACLRole[]>('/v1/acl/roles').data;
+  const isNew = !edit.stored;
   return (
-    <Form onSubmit={() => void save()}>
-      <TextField label="Name" value={name} onInput={setName} hint="The user or program that will use this token." />
-      {!token && (
+    <ObjectForm
+      {...edit}
+      action={isNew ? 'Create' : 'Save'}
+      valuesOf={(one) => ({
+        Name: one?.Name ?? '',
+        Permissions: one?.Type ?? 'client',
+        Lifetime: one ? `${one.ExpirationTTL}` : '24h',
+        Policies: one ? (one.Policies ?? []) : [param('policy')].filter(Boolean),
+        Roles: one ? (one.Roles ?? []).map((role) => role.ID) : [param('role')].filter(Boolean),
+        'Valid in all regions': !!one?.Global,
+      })}
+      done={(saved) => (saved && isNew ? created(saved.body) : edit.done())}
+      request={(values, base) => {
+        // The servers reject a role that was deleted.
+        const left = values.Roles.filter((id) => roles?.some((one) => one.ID === id) ?? true);
+        const client = values.Permissions === 'client';
+        if (client && values.Policies.length + left.length === 0) {
+          throw new Error('Select a policy or a role. Without one, the token has no permissions.');
+        }
+        return [
+          base ? `/v1/acl/token/${base.AccessorID}` : '/v1/acl/token',
+          {
+            AccessorID: base?.AccessorID,
+            Name: values.Name,
+            Type: values.Permissions,
+            Policies: client ? values.Policies : null,
+            Roles: client ? left.map((ID) => ({ ID })) : null,
+            Global: values['Valid in all regions'],
+            ExpirationTTL: values.Lifetime.trim(),
+          },
+        ];
+      }}
+    >
+      {(field, values) => (
         <>
-          <ChoiceField
-            label="Permissions"
-            value={type}
-            options={[
-              ['client', 'limited by policies and roles'],
-              ['management', 'full access (management token)'],
-            ]}
-            onChange={setType}
-          />
-          <ChoiceField
-            label="Lifetime"
-            value={lifetime}
-            options={LIFETIMES}
-            onChange={setLifetime}
-            hint="The maximum is 1 day, unless you raise acl.token_max_expiration_ttl."
-          />
-        </>
-      )}
-      {type === 'client' && (
-        <>
-          <MultiChoiceField
-            title="Policies"
-            options={(policies.data ?? []).map((one) => ({
-              id: one.Name,
-              name: one.Name,
-              description: one.Description,
-            }))}
-            chosen={itsPolicies}
-            onChange={setPolicies}
-            none={<a href={href(to.administration('policies', 'new'))}>Create a policy first</a>}
-          />
-          {(roles.data?.length ?? 0) > 0 && (
-            <MultiChoiceField
-              title="Roles"
-              options={(roles.data ?? []).map((one) => ({ id: one.ID, name: one.Name, description: one.Description }))}
-              chosen={itsRoles}
-              onChange={setRoles}
-              none=""
+          <TextField {...field('Name')} hint="The user or program that will use this token." />
+          {isNew && <ChoiceField {...field('Permissions')} options={TYPES} />}
+          {isNew && (
+            <TextField
+              {...field('Lifetime')}
+              mono
+              hint="At most 24h, unless you raise acl.token_max_expiration_ttl. If empty, the token lasts until it is deleted."
             />
           )}
+          {values.Permissions === 'client' && (
+            <>
+              <MultiChoiceField
+                {...field('Policies')}
+                options={policies}
+                none={<a href={href(to.create('policies'))}>Create a policy first</a>}
+              />
+              {(!!roles?.length || values.Roles.length > 0) && (
+                <MultiChoiceField {...field('Roles')} options={roles} none="" />
+              )}
+            </>
+          )}
+          {isNew && <CheckField {...field('Valid in all regions')} />}
         </>
       )}
-      {!token && <CheckField label="Valid in all regions" checked={global} onChange={setGlobal} />}
-      <FormEnd
-        error={error}
-        action={token ? 'Save' : 'Create'}
-        cancel={() => {
-          settled();
-          go(to.administration('tokens'));
-        }}
-      />
-    </Form>
+    </ObjectForm>
   );
 }

@@ -1,10 +1,10 @@
 // A dialog that launches the missed runs of a periodic job.
 import { useEffect, useState } from 'preact/hooks';
-import { api } from '../../data/client';
+import { write } from '../../data/client';
 import type { Job } from '../../data/types';
 import { exact, plural } from '../../logic/format';
 import { Dialog } from '../../parts/dialog';
-import { TextField } from '../../parts/field';
+import { Form, TextField } from '../../parts/field';
 import { notify } from '../../parts/notice';
 import { Action } from '../../parts/small';
 import './backfill.css';
@@ -34,8 +34,7 @@ export default function Backfill({ job, close }: { job: Job; close: () => void }
   const [found, setFound] = useState<BackfillResponse | undefined>();
   const [error, setError] = useState('');
   const ask = (DryRun: boolean, signal?: AbortSignal) =>
-    api<BackfillResponse>(`/v1/job/${encodeURIComponent(job.ID)}/backfill`, {
-      method: 'PUT',
+    write<BackfillResponse>(`/v1/job/${encodeURIComponent(job.ID)}/backfill`, {
       query: { namespace: job.Namespace },
       body: { From: from, To: to, MaxParallel: Number(parallel), DryRun },
       ...(signal ? { signal } : {}),
@@ -64,23 +63,13 @@ export default function Backfill({ job, close }: { job: Job; close: () => void }
   }, [job.ID, from, to]);
   const missing = found?.Jobs ?? [];
   const launch = async () => {
-    try {
-      const { body } = await ask(false);
-      notify({ tone: 'good', text: `${plural(body.Jobs.length, 'run')} of ${job.ID} launched` });
-      close();
-    } catch (reason) {
-      setError((reason as Error).message);
-    }
+    const { body } = await ask(false);
+    notify({ tone: 'good', text: `${plural(body.Jobs.length, 'run')} of ${job.ID} launched` });
+    close();
   };
   return (
     <Dialog title="Launch missed runs" onClose={close}>
-      <form
-        class="ask"
-        onSubmit={(event) => {
-          event.preventDefault();
-          void launch();
-        }}
-      >
+      <Form class="ask" onSubmit={launch}>
         <p>Launches one run for each scheduled time at which {job.ID} was not launched.</p>
         <div class="backfill-days">
           <TextField label="First day" type="date" value={from} onInput={setFrom} required />
@@ -118,7 +107,7 @@ export default function Backfill({ job, close }: { job: Job; close: () => void }
             {missing.length ? `Launch ${plural(missing.length, 'run')}` : 'Launch'}
           </Action>
         </div>
-      </form>
+      </Form>
     </Dialog>
   );
 }

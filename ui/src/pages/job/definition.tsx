@@ -31,7 +31,7 @@ export default function JobDefinition({ job }: JobTabProps) {
         )}
         {error && <span class="dim">The source of this version was not stored.</span>}
         <span class="grow" />
-        <Action kind="quiet" icon="copy" onClick={() => void copyText(text, 'Copied the definition')}>
+        <Action kind="quiet" icon="copy" onClick={() => copyText(text, 'Copied the definition')}>
           Copy
         </Action>
       </div>

@@ -1,15 +1,16 @@
 // The dispatch form of a parameterized job, prefilled from the last run.
-import { useEffect, useState } from 'preact/hooks';
-import { api } from '../../data/client';
+import { useMemo, useState } from 'preact/hooks';
+import { randomText, write } from '../../data/client';
 import { usePermissions } from '../../data/permissions';
 import { useRead } from '../../data/read';
 import type { Job, JobDispatchResponse, JobRun } from '../../data/types';
 import { go, param } from '../../location';
+import { Form, TextField } from '../../parts/field';
 import { notify } from '../../parts/notice';
-import { Section } from '../../parts/page';
+import { Problem, Section } from '../../parts/page';
 import { Action } from '../../parts/small';
-import '../../parts/field.css';
 import { to } from '../../router';
+import { payloadText } from './outcome';
 import type { JobTabProps } from './tab';
 
 /** Encodes a string as UTF-8 and then base64. */
@@ -20,28 +21,27 @@ function encoded(text: string): string {
 export default function JobDispatch({ job }: JobTabProps) {
   const like = param('like');
   const url = `/v1/job/${encodeURIComponent(job.ID)}`;
+  const query = { namespace: job.Namespace };
   const { missingCapability } = usePermissions();
-  const runs = useRead<JobRun[]>(`${url}/runs`, { namespace: job.Namespace, per_page: 20 });
-  const before = runs.data?.find((one) => !like || one.ID === like);
+  const [opened] = useState(() => ({ since: Date.now() }));
+  const last = useRead<JobRun[]>(like ? '' : `${url}/runs`, { ...query, per_page: 1 }, opened).data?.[0];
+  const repeated = useRead<Job>(like && `/v1/job/${encodeURIComponent(like)}`, query, opened);
   const config = job.ParameterizedJob;
   const required = config?.MetaRequired ?? [];
-  const optional = config?.MetaOptional ?? [];
+  const names = [...required, ...(config?.MetaOptional ?? [])];
   const [values, setValues] = useState<Record<string, string>>({});
-  const [payload, setPayload] = useState('');
-  const [error, setError] = useState('');
+  const [typed, setTyped] = useState<string | undefined>();
   const [missing, setMissing] = useState<string[]>([]);
   // The default comes from the run being repeated, the last run, or the job, in that order.
-  const valueFor = (name: string): string => values[name] ?? before?.Meta?.[name] ?? job.Meta?.[name] ?? '';
-  const repeated = useRead<Job>(
-    before && before.PayloadBytes > 0 && like ? `/v1/job/${encodeURIComponent(like)}` : '',
-    { namespace: job.Namespace },
-  );
-  useEffect(() => {
-    const kept = repeated.data?.Payload;
-    if (typeof kept === 'string' && kept) {
-      setPayload(new TextDecoder().decode(Uint8Array.from(atob(kept), (one) => one.charCodeAt(0))));
-    }
-  }, [repeated.data]);
+  const valueFor = (name: string): string =>
+    values[name] ?? (repeated.data ?? last)?.Meta?.[name] ?? job.Meta?.[name] ?? '';
+  // A payload that the user has not edited is sent again byte for byte.
+  const Payload = typed === undefined ? `${repeated.data?.Payload ?? ''}` : encoded(typed);
+  const text = typed ?? payloadText(Payload);
+  const Meta = Object.fromEntries(names.map((name) => [name, valueFor(name)]).filter(([, value]) => value !== ''));
+  // Sending the same values again, as after a lost response, starts no second run.
+  // biome-ignore lint/correctness/useExhaustiveDependencies: other values are another dispatch
+  const idempotency_token = useMemo(randomText, [Payload, JSON.stringify(Meta)]);
 
   const dispatch = async () => {
     const empty = required.filter((name) => valueFor(name) === '');
@@ -50,42 +50,36 @@ export default function JobDispatch({ job }: JobTabProps) {
       document.getElementById(`meta-${empty[0]}`)?.focus();
       return;
     }
-    setError('');
-    try {
-      const Meta = Object.fromEntries(
-        [...required, ...optional].map((name) => [name, valueFor(name)]).filter(([, value]) => value !== ''),
-      );
-      const { body } = await api<JobDispatchResponse>(`${url}/dispatch`, {
-        method: 'PUT',
-        query: { namespace: job.Namespace },
-        body: { Meta, ...(payload ? { Payload: encoded(payload) } : {}) },
-      });
-      notify({ tone: 'good', text: `${body.DispatchedJobID} was launched` });
-      go(to.job(body.DispatchedJobID, job.Namespace));
-    } catch (reason) {
-      setError((reason as Error).message);
-    }
+    const { body } = await write<JobDispatchResponse>(`${url}/dispatch`, {
+      query: { ...query, idempotency_token },
+      body: { Meta, Payload },
+    });
+    notify({ tone: 'good', text: `${body.DispatchedJobID} was launched` });
+    go(to.job(body.DispatchedJobID, job.Namespace));
   };
 
+  if (like && !repeated.data) {
+    return <Problem error={repeated.error} what="the run to repeat" />;
+  }
   return (
     <Section
       title="Values for the new run"
-      aside={
-        before ? (like ? `copied from ${like.slice(job.ID.length + 1)}` : 'with the values of the last run') : undefined
-      }
+      aside={like ? `copied from ${like.slice(job.ID.length + 1)}` : last && 'with the values of the last run'}
     >
-      <form
-        class="form"
-        noValidate
-        onSubmit={(event) => {
-          event.preventDefault();
-          void dispatch();
-        }}
+      <Form
+        onSubmit={dispatch}
+        end={
+          <div class="row">
+            <Action type="submit" kind="main" icon="play" denied={missingCapability('dispatch-job', job.Namespace)}>
+              Dispatch
+            </Action>
+          </div>
+        }
       >
-        {[...required, ...optional].map((name) => (
+        {names.map((name) => (
           <label key={name} class="field">
             <span>
-              {name} {optional.includes(name) && <span class="dim">optional</span>}
+              {name} {!required.includes(name) && <span class="dim">optional</span>}
             </span>
             <input
               id={`meta-${name}`}
@@ -98,25 +92,16 @@ export default function JobDispatch({ job }: JobTabProps) {
           </label>
         ))}
         {config?.Payload !== 'forbidden' && (
-          <label class="field">
-            <span>
-              Payload <span class="dim">{config?.Payload === 'required' ? '' : 'optional'}</span>
-            </span>
-            <textarea
-              class="input mono"
-              rows={6}
-              value={payload}
-              onInput={(event) => setPayload(event.currentTarget.value)}
-            />
-          </label>
+          <TextField
+            label={<>Payload {config?.Payload !== 'required' && <span class="dim">optional</span>}</>}
+            mono
+            rows={6}
+            value={text ?? ''}
+            onInput={setTyped}
+            hint={text === undefined && 'The binary payload of that run is sent again, unless you type another.'}
+          />
         )}
-        {error && <p class="problem">{error}</p>}
-        <div class="row">
-          <Action type="submit" kind="main" icon="play" denied={missingCapability('dispatch-job', job.Namespace)}>
-            Dispatch
-          </Action>
-        </div>
-      </form>
+      </Form>
     </Section>
   );
 }

@@ -2,12 +2,12 @@
 import { useMemo } from 'preact/hooks';
 import { useRead } from '../../data/read';
 import type { Job } from '../../data/types';
-import { Age } from '../../frame';
 import { href, param, setParams } from '../../location';
 import { bytes, duration } from '../../logic/format';
 import {
   arrange,
   commandFacts,
+  hasCancellableItems,
   type Item,
   type ItemGroup,
   type Items,
@@ -50,7 +50,12 @@ const outputOf = (job: Job, item: Item): string => (item.AllocID ? to.logs(item.
 
 function Input({ job, item }: { job: Job; item: Item }) {
   const output = outputOf(job, item);
-  return output ? <a href={href(output)}>{nameOf(item)}</a> : <span>{nameOf(item)}</span>;
+  const name = <bdi>{nameOf(item)}</bdi>;
+  return (
+    <span class="item-input" title={nameOf(item)}>
+      {output ? <a href={href(output)}>{name}</a> : name}
+    </span>
+  );
 }
 
 function RunTime({ item }: { item: Item }) {
@@ -98,7 +103,7 @@ const columnsOf = (job: Job, isUnfinished: boolean): Column<Item>[] => [
     sort: (one) => one.PeakMemoryBytes,
     cell: (one) => (one.PeakMemoryBytes > 0 ? bytes(one.PeakMemoryBytes) : ''),
   },
-  ...(isUnfinished && opensOnItems(job) ? [cancelColumn(job)] : []),
+  ...(isUnfinished && hasCancellableItems(job) ? [cancelColumn(job)] : []),
 ];
 
 /** Limits the list to a kind or a reason, or shows all items again. */
@@ -109,7 +114,7 @@ function timeText(items: Items, isPaused: boolean): string {
   if (isPaused) return 'no further item starts';
   const ms = remainingMs(items);
   if (ms !== undefined) return `about ${duration(Math.max(ms, 1000))} left`;
-  return items.Running > 0 ? 'the time remaining is known once an item has ended' : '';
+  return items.Running > 0 ? 'the time remaining is known once an item has succeeded' : '';
 }
 
 interface ProgressProps {
@@ -130,7 +135,7 @@ function Progress({ job, items, kinds, isPaused }: ProgressProps) {
     <Section
       title={`${count(ended)} of ${count(items.Total)} items have ended`}
       aside={items.Reason || timeText(items, isPaused)}
-      tools={opensOnItems(job) && <ArrayActions job={job} />}
+      tools={opensOnItems(job) && <ArrayActions job={job} items={items} />}
     >
       <div class="bar items-bar" aria-hidden="true">
         {filled.map((one) => (
@@ -190,7 +195,7 @@ function Failures({ job, failures }: { job: Job; failures: ItemGroup[] }) {
 }
 
 export default function JobItems({ job, row, allocations }: JobTabProps) {
-  const { data, error, at } = useRead<Items>(
+  const { data, error } = useRead<Items>(
     `/v1/job/${encodeURIComponent(job.ID)}/items`,
     { namespace: job.Namespace },
     { every: row?.job.Status === 'dead' ? READ_ENDED_MS : READ_MS },
@@ -211,7 +216,6 @@ export default function JobItems({ job, row, allocations }: JobTabProps) {
   const isPlot = param('view') === 'plot';
   return (
     <>
-      <Age at={at} error={error} />
       {opensOnItems(job) && <Pairs values={commandFacts(job)} />}
       <Progress job={job} items={data} kinds={kinds} isPaused={verdict?.Word === 'paused'} />
       {row && verdict && (

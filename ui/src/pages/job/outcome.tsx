@@ -1,6 +1,7 @@
 // The inputs, duration and output of a finished run.
 import type { AllocListStub, Job } from '../../data/types';
 import { duration, plural, time } from '../../logic/format';
+import { fromBase64 } from '../../logic/logs/log_lines';
 import { Section } from '../../parts/page';
 import { Pairs } from '../../parts/pairs';
 import { LastLines } from '../shared/last_lines';
@@ -11,7 +12,8 @@ const PAYLOAD_SHOWN = 2000;
 /** The values and the payload that this run was launched with. */
 export function RunInputs({ job }: { job: Job }) {
   const values = Object.entries(job.Meta ?? {});
-  const payload = typeof job.Payload === 'string' && job.Payload ? decoded(job.Payload) : '';
+  const sent = `${job.Payload ?? ''}`;
+  const payload = payloadText(sent) ?? `${plural(fromBase64(sent).length, 'byte')} of binary data`;
   if (!job.Dispatched || (values.length === 0 && !payload)) {
     return null;
   }
@@ -28,11 +30,12 @@ export function RunInputs({ job }: { job: Job }) {
   );
 }
 
-function decoded(payload: string): string {
+/** Decodes a payload, or returns undefined if it is binary. */
+export function payloadText(payload: string): string | undefined {
   try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(Uint8Array.from(atob(payload), (one) => one.charCodeAt(0)));
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(fromBase64(payload));
   } catch {
-    return `${plural(Math.floor((payload.length * 3) / 4), 'byte')} of binary data`;
+    return undefined;
   }
 }
 

@@ -104,7 +104,7 @@ export default function JobOverview(props: JobTabProps) {
           <Regions job={job} />
           {job.Version > 0 && <Updating {...props} />}
           <Rollouts job={job} allocations={own} />
-          {live.length > 0 && <Restarting job={job} allocations={allocations} evaluations={evaluations} />}
+          {live.length > 0 && <Restarting job={job} evaluations={evaluations} />}
           {!over && <Groups job={job} only={group} allocations={allocations} partial={partial} used={used} />}
           <Section
             title="Allocations"

@@ -1,8 +1,9 @@
 // A waiting job's position, and the actions on all children of a parent.
 import { attempt, type Named } from '../../data/actions';
-import { api } from '../../data/client';
+import { write } from '../../data/client';
 import { useRead } from '../../data/read';
 import { href } from '../../location';
+import { plural } from '../../logic/format';
 import type { QueuedJob } from '../../logic/queue';
 import { ask } from '../../parts/dialog';
 import type { MenuItem } from '../../parts/menu';
@@ -25,12 +26,15 @@ export function QueuePlace({ job }: { job: Named }) {
 
 export function childrenMenu(job: Named, paused: boolean, denied: string): MenuItem[] {
   const change = (action: string, doing: string, done: string, body: object = {}) =>
-    attempt(`${doing} the children of ${job.ID}`, `The children of ${job.ID} ${done}`, () =>
-      api(`/v1/job/${encodeURIComponent(job.ID)}/children/${action}`, {
-        method: 'PUT',
-        query: { namespace: job.Namespace },
-        body,
-      }),
+    attempt(
+      `${doing} the children of ${job.ID}`,
+      ({ body: { Children } }) =>
+        `${job.ID}: ${Children === undefined ? 'the children' : plural(Children, 'child', 'children')} ${done}`,
+      () =>
+        write<{ Children?: number }>(`/v1/job/${encodeURIComponent(job.ID)}/children/${action}`, {
+          query: { namespace: job.Namespace },
+          body,
+        }),
     );
   return [
     paused
@@ -38,14 +42,14 @@ export function childrenMenu(job: Named, paused: boolean, denied: string): MenuI
           text: 'Resume children',
           icon: 'play',
           denied,
-          onClick: () => void change('pause', 'Resuming', 'have resumed', { End: true }),
+          onClick: () => change('pause', 'Resuming', 'have resumed', { End: true }),
         }
-      : { text: 'Pause children', icon: 'pause', denied, onClick: () => void change('pause', 'Pausing', 'are paused') },
+      : { text: 'Pause children', icon: 'pause', denied, onClick: () => change('pause', 'Pausing', 'are paused') },
     {
       text: 'Retry failed children',
       icon: 'restart',
       denied,
-      onClick: () => void change('retry', 'Retrying', 'that failed run again'),
+      onClick: () => change('retry', 'Retrying', 'will run again'),
     },
     {
       text: 'Stop children',
@@ -59,7 +63,7 @@ export function childrenMenu(job: Named, paused: boolean, denied: string): MenuI
           action: 'Stop children',
           danger: true,
         });
-        if (agreed) await change('stop', 'Stopping', 'are stopped');
+        if (agreed) await change('stop', 'Stopping', 'stopped');
       },
     },
   ];

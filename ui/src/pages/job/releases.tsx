@@ -1,12 +1,13 @@
 // Promotion and rollback dialogs, which show the diff.
-import { type Named, promote, revertJob } from '../../data/actions';
+import { confirmRepeat, type Named, promote, revertJob } from '../../data/actions';
 import { api } from '../../data/client';
 import { planJob } from '../../data/job_text';
 import { useRead } from '../../data/read';
 import type { Deployment, Job, JobDiff } from '../../data/types';
-import { needsPromotion, rollbackTarget, versionBefore } from '../../logic/deployment';
+import { needsPromotion, versionBefore } from '../../logic/deployment';
 import { diffLines } from '../../logic/editing/diff';
 import { time } from '../../logic/format';
+import { isArray } from '../../logic/job_items';
 import { ask } from '../../parts/dialog';
 import { Diff } from '../../parts/diff';
 import { notify } from '../../parts/notice';
@@ -17,11 +18,13 @@ export interface VersionsResponse {
   Versions: Job[];
   /** Each version's diff against its predecessor, or against the selected version. */
   Diffs: JobDiff[] | null;
+  /** The servers' choice for a rollback, if it was requested and there is one. */
+  Rollback?: { Version: number; UndoesRollback: boolean } | null;
 }
 
 const urlOf = (job: Named, below: string): string => `/v1/job/${encodeURIComponent(job.ID)}/${below}`;
-const read = async <T,>(job: Named, below: string): Promise<T> =>
-  (await api<T>(urlOf(job, below), { query: { namespace: job.Namespace } })).body;
+const read = async <T,>(job: Named, below: string, query = {}): Promise<T> =>
+  (await api<T>(urlOf(job, below), { query: { ...query, namespace: job.Namespace } })).body;
 
 /** Shows the diff between the latest version and the last stable one. */
 export function Changes({ job }: { job: Job }) {
@@ -51,39 +54,38 @@ export async function askToPromote(job: Job): Promise<void> {
   if (await ask({ title, effect: <Changes job={job} />, action: 'Promote' })) await promote(deployment);
 }
 
-/** Shows the diff and returns true if the user confirms the revert. */
-export async function askToRevert(version: Job, title: string, action: string): Promise<boolean> {
+/** Shows the plan, and reverts if the user confirms and the job still has the version `from`. */
+export async function askToRevert(
+  version: Job,
+  from: number,
+  title: string,
+  action: string,
+  warning = '',
+): Promise<void> {
   const plan = await planJob(version).catch(() => undefined);
   const effect = (
     <>
       <p>
-        Creates a new version that is identical to the one submitted <Time at={time(version.SubmitTime)} />.
+        Creates a new version that is identical to the one submitted <Time at={time(version.SubmitTime)} />. {warning}
       </p>
       {plan && <Plan response={plan} />}
     </>
   );
-  return !!(await ask({ title, effect, action }));
+  if (!(await ask({ title, effect, action }))) return;
+  if (await confirmRepeat(version, isArray(version) ? (plan?.Resume?.SucceededItems ?? 0) : 0)) {
+    await revertJob(version, version.Version, from);
+  }
 }
 
-/** Fails the active deployment, if any, and reverts like `job rollback`. */
+/** Reverts to the version that `job rollback` would choose. The new version cancels a running deployment. */
 export async function rollBack(job: Named): Promise<void> {
-  const before = rollbackTarget((await read<VersionsResponse>(job, 'versions')).Versions);
-  if (!before) {
+  const { Versions, Rollback } = await read<VersionsResponse>(job, 'versions', { rollback: true });
+  const target = Versions.find((one) => one.Version === Rollback?.Version);
+  if (!target) {
     notify({ tone: 'off', text: `${job.ID} has no earlier healthy version to roll back to` });
     return;
   }
-  if (!(await askToRevert(before, `Roll ${job.ID} back to version ${before.Version}?`, 'Roll back'))) return;
-  const deployment = await read<Deployment | null>(job, 'deployment');
-  if (deployment && ['running', 'paused'].includes(deployment.Status)) {
-    const { body } = await api<{ RevertedJobVersion: number | null }>(`/v1/deployment/fail/${deployment.ID}`, {
-      method: 'PUT',
-      body: {},
-    });
-    // With auto_revert, the servers have already reverted the job.
-    if (typeof body.RevertedJobVersion === 'number') {
-      notify({ tone: 'good', text: `Rolling ${job.ID} back to version ${body.RevertedJobVersion}` });
-      return;
-    }
-  }
-  await revertJob(job, before.Version);
+  const warning = Rollback?.UndoesRollback ? 'This is the release that an earlier rollback left.' : '';
+  const title = `Roll ${job.ID} back to version ${target.Version}?`;
+  await askToRevert(target, Versions[0]?.Version ?? 0, title, 'Roll back', warning);
 }

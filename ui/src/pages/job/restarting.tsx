@@ -1,23 +1,21 @@
-// Shows the progress of a rolling restart, and offers to stop it.
+// Shows the progress of a restart, and offers to stop it.
 import { attempt } from '../../data/actions';
-import { api } from '../../data/client';
+import { write } from '../../data/client';
 import { usePermissions } from '../../data/permissions';
 import { useRead } from '../../data/read';
-import type { AllocListStub, Evaluation, Job, JobRestart } from '../../data/types';
+import type { Evaluation, Job, JobRestart } from '../../data/types';
 import { plural } from '../../logic/format';
-import { replacement } from '../../logic/restart';
 import { CountBar } from '../../parts/bar';
 import { Section } from '../../parts/page';
 import { Action } from '../../parts/small';
 
 interface RestartingProps {
   job: Job;
-  allocations: AllocListStub[];
   /** The pending evaluations, which reveal a restart without a request that would fail for most jobs. */
   evaluations: Evaluation[];
 }
 
-export function Restarting({ job, allocations, evaluations }: RestartingProps) {
+export function Restarting({ job, evaluations }: RestartingProps) {
   const { missingCapability } = usePermissions();
   const path = `/v1/job/${encodeURIComponent(job.ID)}`;
   const query = { namespace: job.Namespace };
@@ -29,20 +27,20 @@ export function Restarting({ job, allocations, evaluations }: RestartingProps) {
   if (!goes || !data) {
     return null;
   }
-  const { replaced, coming } = replacement(data, goes.CreateIndex, allocations);
+  const count = (...stages: string[]) => data.Record.Steps?.filter((one) => stages.includes(one.Stage)).length ?? 0;
   return (
     <Section
       title="Restart"
-      aside={`${plural(data.Total, 'allocation')}, one at a time`}
+      aside={`${plural(data.Total, 'allocation')}${data.Record.Paused ? ', paused' : ''}`}
       tools={
         <Action
           icon="stop"
           denied={missingCapability('submit-job', job.Namespace)}
           onClick={() =>
-            void attempt(
+            attempt(
               'Stopping the restart',
               'The restart was stopped; the remaining allocations are unchanged',
-              () => api(`${path}/restart`, { method: 'DELETE', query }),
+              () => write(`${path}/restart`, { method: 'DELETE', query }),
               job,
             )
           }
@@ -54,8 +52,9 @@ export function Restarting({ job, allocations, evaluations }: RestartingProps) {
       <CountBar
         wanted={data.Total}
         shares={[
-          { name: 'replaced', count: replaced, tone: 'good' },
-          { name: 'being replaced', count: coming, tone: 'busy' },
+          { name: 'restarted', count: count('done'), tone: 'good' },
+          { name: 'restarting', count: count('stopping', 'started'), tone: 'busy' },
+          { name: 'failed', count: count('failed', 'ignored'), tone: 'bad' },
         ]}
       />
     </Section>

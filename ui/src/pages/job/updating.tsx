@@ -7,14 +7,13 @@ import { href } from '../../location';
 import { progress } from '../../logic/deployment';
 import { short, time } from '../../logic/format';
 import { CountBar } from '../../parts/bar';
-import { showError } from '../../parts/notice';
 import { Section } from '../../parts/page';
 import { Action, Time } from '../../parts/small';
 import { to } from '../../router';
-import { Changes, rollBack } from './releases';
+import { Changes, rollBack, type VersionsResponse } from './releases';
 import type { JobTabProps } from './tab';
 
-/** Shows the active deployment, or a failed one that left an older version running. */
+/** Shows the active deployment, or a failed one that was not reverted. */
 export function Updating({ job, row, allocations, allocationsTotal, allocationsKnown }: JobTabProps) {
   const { missingCapability } = usePermissions();
   const { data } = useRead<Deployment[]>(
@@ -24,14 +23,20 @@ export function Updating({ job, row, allocations, allocationsTotal, allocationsK
   );
   const deployment = data?.find((one) => one.Status === 'running' || one.Status === 'paused');
   const submit = missingCapability('submit-job', job.Namespace);
-  const back = (
-    <Action kind="danger" denied={submit} onClick={() => void rollBack(job).catch(showError)}>
+  const failed = data?.find((one) => one.ID === row?.job.LatestDeployment?.ID && one.Status === 'failed');
+  const isLeftFailed = failed?.JobVersion === job.Version || row?.status.word === 'outdated';
+  const versions = useRead<VersionsResponse>(
+    deployment || isLeftFailed ? `/v1/job/${encodeURIComponent(job.ID)}/versions` : '',
+    { namespace: job.Namespace, rollback: true },
+    { topics: ['Job'], owner: job.ID },
+  );
+  const back = versions.data?.Rollback && (
+    <Action kind="danger" denied={submit} onClick={() => rollBack(job)}>
       Roll back
     </Action>
   );
   if (!deployment) {
-    const failed = row?.status.word === 'outdated' && data?.find((one) => one.ID === row.job.LatestDeployment?.ID);
-    return failed ? (
+    return failed && isLeftFailed ? (
       <Section title={`The update to version ${failed.JobVersion} failed`} tools={back}>
         <p>
           {failed.StatusDescription} (
@@ -46,11 +51,11 @@ export function Updating({ job, row, allocations, allocationsTotal, allocationsK
   const waits = groups.some((one) => one.canaries);
   // The servers reject a promotion until all canaries are healthy.
   const ready = groups.every((one) => !one.canaries || one.healthy >= one.wanted);
-  const failed = waits && row?.status.word === 'failing';
+  const isFailing = waits && row?.status.word === 'failing';
   return (
     <Section
       title={
-        failed
+        isFailing
           ? 'The new version is failing'
           : waits
             ? `The new version ${ready ? 'needs promotion' : 'is being checked'}`
@@ -60,11 +65,11 @@ export function Updating({ job, row, allocations, allocationsTotal, allocationsK
       tools={
         <>
           {waits && ready && (
-            <Action kind="main" denied={submit} onClick={() => void promote(deployment)}>
+            <Action kind="main" denied={submit} onClick={() => promote(deployment)}>
               Promote
             </Action>
           )}
-          {job.Version > 0 && back}
+          {back}
         </>
       }
     >

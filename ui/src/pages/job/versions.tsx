@@ -1,7 +1,6 @@
 // A job's versions, with diffs and revert buttons.
 import { useState } from 'preact/hooks';
-import { attempt, revertJob } from '../../data/actions';
-import { api } from '../../data/client';
+import { write } from '../../data/client';
 import { usePermissions } from '../../data/permissions';
 import { useRead } from '../../data/read';
 import type { Deployment, Job } from '../../data/types';
@@ -9,7 +8,7 @@ import { href, param, setParams } from '../../location';
 import { diffLines } from '../../logic/editing/diff';
 import { time } from '../../logic/format';
 import { Diff } from '../../parts/diff';
-import { Form, TextField } from '../../parts/field';
+import { Form, FormEnd, TextField } from '../../parts/field';
 import { Menu } from '../../parts/menu';
 import { Problem } from '../../parts/page';
 import { Action, Time } from '../../parts/small';
@@ -35,11 +34,6 @@ export default function JobVersions({ job, row }: JobTabProps) {
     { topics: ['Deployment'], owner: job.ID },
   ).data;
   const verdict = row?.job.Verdict;
-  const revert = async (version: Job) => {
-    if (await askToRevert(version, `Revert to version ${version.Version}?`, 'Revert')) {
-      await revertJob(job, version.Version);
-    }
-  };
   if (!data) {
     return <Problem error={error} what="the job's versions" />;
   }
@@ -101,7 +95,7 @@ export default function JobVersions({ job, row }: JobTabProps) {
                   <Action
                     icon="restart"
                     denied={missingCapability('submit-job', job.Namespace)}
-                    onClick={() => void revert(one)}
+                    onClick={() => askToRevert(one, job.Version, `Revert to version ${one.Version}?`, 'Revert')}
                   >
                     Revert to this
                   </Action>
@@ -143,31 +137,25 @@ function TagForm({ job, version, done, changed }: TagFormProps) {
   const before = version.VersionTag;
   const [name, setName] = useState(before?.Name ?? '');
   const [about, setAbout] = useState(before?.Description ?? '');
-  const url = `/v1/job/${encodeURIComponent(job.ID)}/versions`;
-  const query = { namespace: job.Namespace };
-  const change = async (next: string) => {
-    const message = next
-      ? `Version ${version.Version} is tagged ${next}`
-      : `Removed the tag from version ${version.Version}`;
-    const good = await attempt(`Tagging version ${version.Version}`, message, async () => {
-      if (before && before.Name !== next) {
-        await api(`${url}/${encodeURIComponent(before.Name)}/tag`, { method: 'DELETE', query });
-      }
-      if (next) {
-        await api(`${url}/${encodeURIComponent(next)}/tag`, {
-          method: 'PUT',
-          query,
-          body: { Version: version.Version, Description: about },
-        });
-      }
+  // A version has one tag, so writing another replaces it in one step.
+  const change = async (tag: string, method: 'PUT' | 'DELETE') => {
+    await write(`/v1/job/${encodeURIComponent(job.ID)}/versions/${encodeURIComponent(tag)}/tag`, {
+      method,
+      query: { namespace: job.Namespace },
+      body: { Version: version.Version, Description: about },
     });
-    if (good) {
-      done();
-      changed();
-    }
+    done();
+    changed();
   };
   return (
-    <Form onSubmit={() => void change(name.trim())}>
+    <Form
+      onSubmit={() => change(name.trim(), 'PUT')}
+      end={
+        <FormEnd cancel={done}>
+          {before && <Action onClick={() => change(before.Name, 'DELETE')}>Remove the tag</Action>}
+        </FormEnd>
+      }
+    >
       <TextField
         label="Tag"
         value={name}
@@ -177,13 +165,6 @@ function TagForm({ job, version, done, changed }: TagFormProps) {
         hint="Tagged versions are never garbage-collected."
       />
       <TextField label="Description" value={about} onInput={setAbout} />
-      <div class="row">
-        <Action type="submit" kind="main">
-          Save
-        </Action>
-        {before && <Action onClick={() => void change('')}>Remove the tag</Action>}
-        <Action onClick={done}>Cancel</Action>
-      </div>
     </Form>
   );
 }

@@ -1,4 +1,5 @@
 // Lists problems by severity, each with its reason, last error and hint.
+import { leaderless } from '../../data/read';
 import type { Subject, Verdict } from '../../data/types';
 import { href } from '../../location';
 import { time } from '../../logic/format';
@@ -9,7 +10,7 @@ import { Help, LastError, stepOf, targetOf } from '../shared/verdict';
 
 const PROBLEMS_MAX = 30;
 
-/** Replaces the servers' own report while the page only has data from before the leader was lost at `lost`. */
+/** Replaces the servers' own report while the page only has data from before an outage that began at `lost`. */
 export const lostLeader = (lost: number): Subject => ({
   Kind: 'cluster',
   Namespace: '',
@@ -18,7 +19,7 @@ export const lostLeader = (lost: number): Subject => ({
   Verdict: {
     Tone: 'bad',
     Word: 'down',
-    Reason: 'there is no leader, so writes and scheduling have stopped',
+    Reason: leaderless.value ? 'there is no leader, so writes and scheduling have stopped' : 'no server responds',
     Help: 'Start the servers that are down. A majority of them must be able to reach each other.',
     Since: lost * 1e6,
   } as Verdict,

@@ -1,7 +1,8 @@
 // Runs a single command without a job file, for at most 30 seconds.
 import { useState } from 'preact/hooks';
-import { api } from '../../data/client';
+import { write } from '../../data/client';
 import { go } from '../../location';
+import { Form } from '../../parts/field';
 import { Action } from '../../parts/small';
 import { to } from '../../router';
 
@@ -13,33 +14,15 @@ interface Submitted {
 
 export function Command() {
   const [text, setText] = useState('');
-  const [error, setError] = useState('');
   const run = async () => {
-    setError('');
-    try {
-      const { body } = await api<Submitted>('/api/jobs', { method: 'PUT', body: { command: text } });
-      if (body.job_id) {
-        go(to.job(body.job_id, 'default'));
-      } else {
-        setError(body.error ?? 'the command was rejected');
-      }
-    } catch (reason) {
-      const message = (reason as Error).message;
-      try {
-        setError((JSON.parse(message) as Submitted).error ?? message);
-      } catch {
-        setError(message);
-      }
-    }
+    const { body } = await write<Submitted>('/api/jobs', { body: { command: text } }).catch((reason: Error) => {
+      throw reason.message.startsWith('{') ? new Error((JSON.parse(reason.message) as Submitted).error ?? '') : reason;
+    });
+    if (!body.job_id) throw new Error(body.error ?? 'the command was rejected');
+    go(to.job(body.job_id, 'default'));
   };
   return (
-    <form
-      class="command"
-      onSubmit={(event) => {
-        event.preventDefault();
-        void run();
-      }}
-    >
+    <Form class="command" onSubmit={run}>
       <label class="field">
         <span>Command</span>
         <input
@@ -57,7 +40,6 @@ export function Command() {
         </Action>
         <span class="dim">runs once on any node, for at most 30 seconds</span>
       </div>
-      {error && <p class="problem">{error}</p>}
-    </form>
+    </Form>
   );
 }

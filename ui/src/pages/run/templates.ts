@@ -1,11 +1,12 @@
 // Built-in and cluster templates. As in Nomad, cluster templates are variables under nomad/job-templates/.
 
 import { useEffect, useState } from 'preact/hooks';
-import { api } from '../../data/client';
+import { type ApiError, api, write } from '../../data/client';
 import { usePermissions } from '../../data/permissions';
 import { useRead } from '../../data/read';
 import type { NodeListStub, VariableMetadata } from '../../data/types';
 import { helloFor, TEMPLATES, type Template } from '../../logic/editing/templates';
+import { ask } from '../../parts/dialog';
 import { notify } from '../../parts/notice';
 
 const DIRECTORY = 'nomad/job-templates/';
@@ -26,11 +27,7 @@ export function useBuiltIn(): Template[] {
 }
 
 export function useTemplates(): Template[] {
-  const { data } = useRead<VariableMetadata[]>(
-    '/v1/vars',
-    { prefix: DIRECTORY, namespace: '*' },
-    { topics: ['Variable'] },
-  );
+  const { data } = useRead<VariableMetadata[]>('/v1/vars', { prefix: DIRECTORY, namespace: '*' });
   const [found, setFound] = useState<Template[]>([]);
   useEffect(() => {
     const read = async (one: VariableMetadata): Promise<Template[]> => {
@@ -47,6 +44,15 @@ export const templatePath = (name: string): string => DIRECTORY + name.replaceAl
 
 export async function saveTemplate(name: string, text: string): Promise<void> {
   const path = templatePath(name);
-  await api(`/v1/var/${path}`, { method: 'PUT', body: { Path: path, Items: { template: text, description: '' } } });
+  const save = (cas: number) =>
+    write(`/v1/var/${path}`, { cas, body: { Path: path, Items: { template: text, description: '' } } });
+  try {
+    await save(0);
+  } catch (error) {
+    if ((error as ApiError).status !== 409) throw error;
+    const effect = 'A template with this name already exists.';
+    if (!(await ask({ title: `Replace the template ${name}?`, effect, action: 'Replace', danger: true }))) return;
+    await save((JSON.parse((error as Error).message) as VariableMetadata).ModifyIndex);
+  }
   notify({ tone: 'good', text: `Saved as template ${name}` });
 }

@@ -27,7 +27,7 @@ export function Addresses({ ports }: { ports: AllocatedPortMapping[] }) {
             type="button"
             class="id mono"
             title={`Copy the address of port ${one.Label}`}
-            onClick={() => void copyText(address)}
+            onClick={() => copyText(address)}
           >
             {address}
           </button>

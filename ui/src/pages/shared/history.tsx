@@ -2,7 +2,6 @@
 import { useMemo } from 'preact/hooks';
 import type { Query } from '../../data/client';
 import { useRead } from '../../data/read';
-import { Age } from '../../frame';
 import { param, setParams } from '../../location';
 import { dayAndTime } from '../../logic/format';
 import type { Plot } from '../../logic/plot';
@@ -38,7 +37,7 @@ interface HistoryProps {
 
 export function UsageHistory({ path, query, plotsOf }: HistoryProps) {
   const range = rangeOf(param('range'));
-  const { data, error, at } = useRead<UsageChart>(path, { ...query, range }, { every: READ_MS[range] });
+  const { data, error } = useRead<UsageChart>(path, { ...query, range }, { every: READ_MS[range] });
   const plots = useMemo(() => (data && hasUsage(data) ? plotsOf(data) : []), [data, plotsOf]);
   const zone = times.value === 'utc' ? 'utc' : 'local';
   const gaps = (data?.Gaps ?? []).map((one) => gapText(one, zone));
@@ -62,7 +61,7 @@ export function UsageHistory({ path, query, plotsOf }: HistoryProps) {
         </span>
       }
     >
-      {data ? error && <Age at={at} error={error} /> : <Problem error={error} what="the history" />}
+      {!data && <Problem error={error} what="the history" />}
       {gaps.length > 0 && (
         <ul class="history-notes" aria-label="Missing data">
           {gaps.slice(0, GAPS_SHOWN).map((text) => (

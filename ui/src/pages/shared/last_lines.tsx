@@ -4,7 +4,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { open } from '../../data/client';
 import { usePermissions } from '../../data/permissions';
 import { href } from '../../location';
-import { plainText } from '../../logic/logs/log_lines';
+import { logProblem, plainText } from '../../logic/logs/log_lines';
 import { to } from '../../router';
 import './last_lines.css';
 
@@ -69,7 +69,7 @@ export function LastLines({
         }
         setWhy('The task has no output.');
       } catch (error) {
-        if (!stop.signal.aborted) setWhy(`Cannot read the task's output: ${(error as Error).message}`);
+        if (!stop.signal.aborted) setWhy(`There is no output to show: ${logProblem((error as Error).message)}.`);
       }
     };
     void read();

@@ -1,10 +1,10 @@
 // Edits a node's dynamic metadata, which overrides its configured metadata.
 import { useState } from 'preact/hooks';
 import { attempt } from '../../data/actions';
-import { api } from '../../data/client';
+import { write } from '../../data/client';
 import { usePermissions } from '../../data/permissions';
 import type { Node } from '../../data/types';
-import { Form, TextField } from '../../parts/field';
+import { Form, FormEnd, TextField } from '../../parts/field';
 import { Section } from '../../parts/page';
 import { Pairs } from '../../parts/pairs';
 import { Action } from '../../parts/small';
@@ -20,7 +20,7 @@ export function NodeMeta({ node }: { node: Node }) {
     const key = name.trim();
     const done = next === null ? `Removed ${key} from ${node.Name}` : `Set ${key} = ${next} on ${node.Name}`;
     const good = await attempt(`Updating the metadata of ${node.Name}`, done, () =>
-      api('/v1/client/metadata', { method: 'PUT', body: { NodeID: node.ID, Meta: { [key]: next } } }),
+      write('/v1/client/metadata', { body: { NodeID: node.ID, Meta: { [key]: next } } }),
     );
     if (good) {
       setEdits(false);
@@ -40,7 +40,14 @@ export function NodeMeta({ node }: { node: Node }) {
       }
     >
       {edits && (
-        <Form onSubmit={() => void change(value)}>
+        <Form
+          onSubmit={() => change(value)}
+          end={
+            <FormEnd cancel={() => setEdits(false)}>
+              {known && <Action onClick={() => change(null)}>Remove {name.trim()}</Action>}
+            </FormEnd>
+          }
+        >
           <TextField
             label="Name"
             value={name}
@@ -54,13 +61,6 @@ export function NodeMeta({ node }: { node: Node }) {
             }}
           />
           <TextField label="Value" value={value} mono onInput={setValue} />
-          <div class="row">
-            <Action type="submit" kind="main">
-              Save
-            </Action>
-            {known && <Action onClick={() => void change(null)}>Remove {name.trim()}</Action>}
-            <Action onClick={() => setEdits(false)}>Cancel</Action>
-          </div>
         </Form>
       )}
       {Object.keys(meta).length > 0 ? (

@@ -15,7 +15,7 @@ interface OutputFilesProps {
 const runOf = (job: NamedJob, run: string): string =>
   /^\d+$/.test(run)
     ? `${to.job(job.ID, job.Namespace, 'runs')}?version=${run}`
-    : to.job(`${job.ID}/${run}`, job.Namespace);
+    : to.job(job.ID.endsWith(`/${run}`) ? job.ID : `${job.ID}/${run}`, job.Namespace);
 
 /** Lists workflow output files. */
 export function OutputFiles({ job, files, several = false }: OutputFilesProps) {
@@ -34,12 +34,7 @@ export function OutputFiles({ job, files, several = false }: OutputFilesProps) {
       width: '90px',
       align: 'right',
       cell: (one) => (
-        <Action
-          kind="quiet"
-          icon="download"
-          label={`Save ${one.Name}`}
-          onClick={() => void downloadOutputFile(job, one)}
-        >
+        <Action kind="quiet" icon="download" label={`Save ${one.Name}`} onClick={() => downloadOutputFile(job, one)}>
           Save
         </Action>
       ),

@@ -1,6 +1,6 @@
 import { attempt } from '../../data/actions';
-import { api } from '../../data/client';
-import { go } from '../../location';
+import { write } from '../../data/client';
+import { go, guard } from '../../location';
 import { ask } from '../../parts/dialog';
 
 interface Removal {
@@ -23,7 +23,8 @@ export async function removeObject({ name, effect, url, back, typed }: Removal):
     danger: true,
     ...(typed ? { typed: name } : {}),
   });
-  if (reply && (await attempt(`Deleting ${name}`, `${name} was deleted`, () => api(url, { method: 'DELETE' })))) {
+  if (reply && (await attempt(`Deleting ${name}`, `${name} was deleted`, () => write(url, { method: 'DELETE' })))) {
+    guard.value = undefined;
     go(back);
   }
 }

@@ -1,66 +1,65 @@
 // Downloads logs as one file, with a header for each stream if there are several.
-import { useState } from 'preact/hooks';
-import { type LogSource, logSize, readFullLog, SAVE_MAX } from '../../data/logs';
-import { bytes, short } from '../../logic/format';
-import { Dialog } from '../../parts/dialog';
+import { describeUnread, type LogRequest, readFrames } from '../../data/logs';
+import { short } from '../../logic/format';
+import { fromBase64 } from '../../logic/logs/log_lines';
 import { notify } from '../../parts/notice';
 import { saveAs } from '../../parts/save';
 import { Action } from '../../parts/small';
 
+/** Browsers hold a download in memory until it is complete. */
+const SAVE_MAX = 256 * 1024 * 1024;
+
 interface SaveLogProps {
   /** The file name without its extension. */
   name: string;
-  sources: LogSource[];
+  request: LogRequest;
+  /** Returns the name of an allocation's task in the headers, or "" to leave it out. */
+  nameOf?: (alloc: string, task: string) => string;
   /** The CLI command to suggest if the log is too large for a browser. */
   command: string;
 }
 
-export function SaveLog({ name, sources, command }: SaveLogProps) {
-  const [large, setLarge] = useState(false);
+export function SaveLog({ name, request, nameOf = short, command }: SaveLogProps) {
   const save = async () => {
-    const sizes = await Promise.all(sources.map(logSize));
-    const written = sources.filter((_, at) => sizes[at] !== 0);
-    const all = sizes.reduce<number>((sum, one) => sum + (one ?? 0), 0);
-    if (written.length === 0) {
-      notify({ tone: 'wait', text: 'The log is empty' });
-      return;
-    }
-    if (all > SAVE_MAX) {
-      setLarge(true);
-      return;
-    }
-    const updateNotice = notify({ tone: 'busy', text: `Downloading ${all ? bytes(all) : 'the log'}` });
+    const updateNotice = notify({ tone: 'busy', text: 'Downloading the log' });
+    const stop = new AbortController();
+    const streams = new Map<string, { header: string; parts: BlobPart[] }>();
+    const unread = new Map<string, string>();
+    let size = 0;
     try {
-      const parts: BlobPart[] = [];
-      for (const one of written) {
-        // This is the header format of `tail`.
-        if (written.length > 1) parts.push(`==> ${short(one.alloc)} ${one.task} ${one.type} <==\n`);
-        parts.push(await readFullLog(one));
-        if (written.length > 1) parts.push('\n');
+      for await (const frames of await readFrames(request, { origin: 'start' }, stop.signal)) {
+        for (const { AllocID = '', Task = '', Type, Data, Error: problem, StreamLimit } of frames) {
+          if (StreamLimit || size > SAVE_MAX) throw new Error(`This log is too large for a browser. Run: ${command}`);
+          if (!nameOf(AllocID, Task)) continue;
+          if (problem) unread.set(AllocID, problem);
+          if (!Data) continue;
+          const key = `${AllocID} ${Task} ${Type}`;
+          // This is the header format of `tail`.
+          const stream = streams.get(key) ?? {
+            header: `==> ${nameOf(AllocID, Task)} ${Task} ${Type} <==\n`,
+            parts: [],
+          };
+          streams.set(key, stream);
+          stream.parts.push(fromBase64(Data) as BlobPart);
+          size += (Data.length * 3) / 4;
+        }
       }
-      const [only] = written;
-      const file = `${name.replaceAll('/', '-')}${written.length === 1 && only ? `.${only.type}` : ''}.log`;
-      saveAs(file, new Blob(parts, { type: 'text/plain' }));
-      updateNotice({ tone: 'good', text: `${file} was saved` });
-    } catch (error) {
-      updateNotice({ tone: 'bad', text: (error as Error).message });
+    } finally {
+      stop.abort();
+      updateNotice();
     }
+    const all = [...streams.values()].sort((a, b) => a.header.localeCompare(b.header, undefined, { numeric: true }));
+    const parts = all.flatMap(({ header, parts }) =>
+      all.length > 1 || !request.alloc ? [header, ...parts, '\n'] : parts,
+    );
+    const file = `${name.replaceAll('/', '-')}${request.type && `.${request.type}`}.log`;
+    if (size > 0) saveAs(file, new Blob(parts, { type: 'text/plain' }));
+    const text = `${size > 0 ? `${file} was saved` : 'The log is empty'}. ${describeUnread(unread)}`;
+    notify({ tone: unread.size > 0 ? 'bad' : 'good', text });
   };
   return (
-    <>
-      <Action kind="quiet" icon="download" onClick={() => void save()}>
-        Save
-      </Action>
-      {large && (
-        <Dialog title="This log is large" onClose={() => setLarge(false)} wide>
-          <p>
-            Browsers hold a download in memory until it is complete. Use the CLI to write the log directly to a file:
-          </p>
-          <pre class="source" tabIndex={0}>
-            {command}
-          </pre>
-        </Dialog>
-      )}
-    </>
+    <Action kind="quiet" icon="download" onClick={save}>
+      Save
+    </Action>
   );
 }

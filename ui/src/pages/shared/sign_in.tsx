@@ -1,7 +1,8 @@
 // The sign-in form for tokens, JWTs and identity providers.
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { api, setToken } from '../../data/client';
+import { api, randomText, setToken, write } from '../../data/client';
 import { href } from '../../location';
+import { Form } from '../../parts/field';
 import { notify } from '../../parts/notice';
 import { Action } from '../../parts/small';
 import './sign_in.css';
@@ -30,10 +31,6 @@ export function pendingSignIn(): PendingSignIn {
 
 export const redirectUri = (): string => `${location.origin}${href('/ui/settings/tokens')}`;
 
-function randomText(): string {
-  return Array.from(crypto.getRandomValues(new Uint8Array(20)), (one) => one.toString(16).padStart(2, '0')).join('');
-}
-
 /** Redirects to the provider, which returns with an authorization code. */
 async function beginProvider(method: string, beside: boolean): Promise<void> {
   const nonce = randomText();
@@ -44,8 +41,7 @@ async function beginProvider(method: string, beside: boolean): Promise<void> {
     sessionStorage.removeItem(KEPT);
   }
   try {
-    const { body } = await api<{ AuthURL: string }>('/v1/acl/oidc/auth-url', {
-      method: 'PUT',
+    const { body } = await write<{ AuthURL: string }>('/v1/acl/oidc/auth-url', {
       token: '',
       body: { AuthMethodName: method, RedirectURI: redirectUri(), ClientNonce: nonce },
     });
@@ -74,7 +70,6 @@ export function SignIn({ done, beside = false }: SignInProps) {
   const [secret, setSecret] = useState('');
   const [tabOnly, setTabOnly] = useState(false);
   const [error, setError] = useState('');
-  const [busy, setBusy] = useState(false);
   const field = useRef<HTMLInputElement>(null);
   useEffect(() => {
     field.current?.focus();
@@ -90,7 +85,6 @@ export function SignIn({ done, beside = false }: SignInProps) {
   const jwt = methods.filter((one) => one.Type.toUpperCase() === 'JWT');
 
   const signIn = async () => {
-    setBusy(true);
     setError('');
     const given = secret.trim();
     const where = tabOnly ? 'tab' : 'browser';
@@ -98,8 +92,7 @@ export function SignIn({ done, beside = false }: SignInProps) {
       // A JWT has three parts with dots between them; tokens are UUIDs.
       const method = jwt.find((one) => one.Default) ?? jwt[0];
       if (given.split('.').length === 3 && method) {
-        const { body } = await api<{ SecretID: string }>('/v1/acl/login', {
-          method: 'PUT',
+        const { body } = await write<{ SecretID: string }>('/v1/acl/login', {
           token: '',
           body: { AuthMethodName: method.Name, LoginToken: given },
         });
@@ -113,19 +106,11 @@ export function SignIn({ done, beside = false }: SignInProps) {
       done?.();
     } catch (reason) {
       setError(`The token was rejected: ${(reason as Error).message}`);
-    } finally {
-      setBusy(false);
     }
   };
 
   return (
-    <form
-      class="sign-in"
-      onSubmit={(event) => {
-        event.preventDefault();
-        void signIn();
-      }}
-    >
+    <Form class="sign-in" onSubmit={signIn}>
       {providers.length > 0 && (
         <div class="row">
           {providers.map((one, at) => (
@@ -173,13 +158,13 @@ export function SignIn({ done, beside = false }: SignInProps) {
         <input type="checkbox" checked={tabOnly} onChange={(event) => setTabOnly(event.currentTarget.checked)} />
         For this tab only
       </label>
-      <Action type="submit" kind={providers.length ? '' : 'main'} disabled={busy}>
+      <Action type="submit" kind={providers.length ? '' : 'main'}>
         Sign in
       </Action>
       <p id="sign-in-error" class="problem" role="alert">
         {error}
       </p>
-    </form>
+    </Form>
   );
 }
 

@@ -1,15 +1,18 @@
 // A volume's backup status and errors.
 import { attempt } from '../../data/actions';
-import { api } from '../../data/client';
+import { write } from '../../data/client';
 import { usePermissions } from '../../data/permissions';
 import { useRead } from '../../data/read';
+import type { JobRun } from '../../data/types';
 import { href } from '../../location';
 import { bytes, time } from '../../logic/format';
 import { describeCron } from '../../logic/runs/cron';
+import { runStatus } from '../../logic/status';
 import { StatusIcon } from '../../parts/icon';
 import { Section } from '../../parts/page';
 import { Pairs } from '../../parts/pairs';
-import { Action, Time } from '../../parts/small';
+import { Action, jobName, StatusText, Time } from '../../parts/small';
+import { Table } from '../../parts/table';
 import { to } from '../../router';
 
 /** The response of `volume/backup/NAME`. */
@@ -27,22 +30,36 @@ interface BackupState {
   Warning: string;
   RunningJobID: string;
   KeySaved: boolean;
+  Backups: { ID: string; Time: number; Node: string; Consistency: string }[] | null;
 }
 
 const BACKUPS_MS = 5000;
+const BACKUPS_FIRST = 10;
 
 /** `name` is a host volume's name if `node` is set, and otherwise a CSI volume's ID. */
 export function Backups({ name, namespace, node }: { name: string; namespace: string; node?: string }) {
   const url = `/v1/volume/backup/${encodeURIComponent(name)}`;
   const query = { namespace, type: node ? 'host' : 'csi', node_id: node };
   const { data, refresh } = useRead<BackupState>(url, query, { every: BACKUPS_MS });
-  const denied = usePermissions().missingCapability('submit-job', namespace);
+  const { missingCapability, canRead } = usePermissions();
+  const denied = missingCapability('submit-job', namespace);
+  // The status describes the backups in the store, and not the jobs that tried to add one.
+  const [last] =
+    useRead<JobRun[]>(
+      canRead('read-job', namespace) ? '/v1/jobs/runs' : '',
+      {
+        namespace,
+        prefix: `backup.${query.type}.${name.replace(/[^\w.-]/g, (one) => `=${one.charCodeAt(0).toString(16).toUpperCase()}`)}@`,
+        per_page: 1,
+      },
+      { topics: ['Job', 'Allocation'] },
+    ).data ?? [];
   if (!data) {
     return null;
   }
   const begin = () =>
     attempt(`Starting a backup of ${name}`, `A backup of ${name} has started`, () =>
-      api(url, { method: 'PUT', query, body: {} }),
+      write(url, { query, body: {} }),
     ).then(refresh);
   return (
     <Section
@@ -52,7 +69,7 @@ export function Backups({ name, namespace, node }: { name: string; namespace: st
         data.RunningJobID ? (
           <a href={href(to.job(data.RunningJobID, namespace))}>Backup in progress</a>
         ) : (
-          <Action denied={denied} onClick={() => void begin()}>
+          <Action denied={denied} onClick={() => begin()}>
             Back up now
           </Action>
         )
@@ -61,6 +78,11 @@ export function Backups({ name, namespace, node }: { name: string; namespace: st
       {data.Problem && (
         <p>
           <StatusIcon tone="bad" /> {data.Problem}
+        </p>
+      )}
+      {last?.Verdict?.Tone === 'bad' && (
+        <p>
+          <a href={href(to.job(last.ID, namespace))}>{jobName(last.ID)}</a> <StatusText status={runStatus(last)} />
         </p>
       )}
       {data.Warning && (
@@ -87,6 +109,23 @@ export function Backups({ name, namespace, node }: { name: string; namespace: st
           ...(data.NextBackupTime > 0 && { 'Next backup': <Time at={time(data.NextBackupTime)} /> }),
         }}
       />
+      {!!data.Backups?.length && (
+        <Table
+          name="backups"
+          label="Backups"
+          plain
+          columns={[
+            { id: 'id', title: 'Backup', cell: (one) => <code>{one.ID}</code> },
+            { id: 'time', title: 'Taken', sort: (one) => one.Time, cell: (one) => <Time at={time(one.Time)} /> },
+            { id: 'node', title: 'Node', cell: (one) => one.Node },
+            { id: 'how', title: 'Consistency', cell: (one) => one.Consistency },
+          ]}
+          rows={data.Backups}
+          keyOf={(one) => one.ID}
+          sort="-time"
+          limit={BACKUPS_FIRST}
+        />
+      )}
       {data.LastBackupTime > 0 && !data.KeySaved && (
         <p>
           <StatusIcon tone="wait" /> If you lose this cluster, you need the encryption key to restore its backups. Save

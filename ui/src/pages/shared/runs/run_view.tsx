@@ -4,7 +4,6 @@ import { type OutputFilesResult, useOutputFiles } from '../../../data/outputs';
 import { usePermissions } from '../../../data/permissions';
 import { cancelRun, isBroken, pauseRun, runAgain, useRun } from '../../../data/runs';
 import type { AllocListStub, Job } from '../../../data/types';
-import { Age } from '../../../frame';
 import { href, param, setParams } from '../../../location';
 import { duration, plural, short, time } from '../../../logic/format';
 import { opensOnItems } from '../../../logic/job_items';
@@ -40,13 +39,14 @@ interface RunViewProps {
 
 export default function RunView({ job, allocations, version = '' }: RunViewProps) {
   const { missingCapability, missingToCancelOrRerun } = usePermissions();
-  const { data, error, at } = useRun(job, version);
+  const { data, error } = useRun(job, version);
   const kept = useOutputFiles(job, data?.JobVersion ?? job.Version);
   const run = data && withRestarts(data, allocations, Date.now());
   if (!run) {
     return <Problem error={error} what="the workflow's steps" />;
   }
-  const steps = run.Steps ?? [];
+  const isHeld = (one: Step) => run.Paused && one.State === 'running' && one.Running === 0;
+  const steps = (run.Steps ?? []).map((one) => (isHeld(one) ? { ...one, State: 'paused' } : one));
   const chosen = steps.find((one) => one.Name === param('step')) ?? firstOfInterest(steps);
   const base = to.job(job.ID, job.Namespace, version ? 'runs' : opensOnItems(job) ? 'overview' : '');
   const view = param('view');
@@ -63,7 +63,6 @@ export default function RunView({ job, allocations, version = '' }: RunViewProps
   const changeable = begun && run.JobVersion === job.Version && !job.Stop;
   return (
     <>
-      <Age at={at} error={error} />
       <Section
         title={begun ? `Run of version ${run.JobVersion}` : 'Steps'}
         aside={
@@ -90,12 +89,12 @@ export default function RunView({ job, allocations, version = '' }: RunViewProps
               </span>
             )}
             {changeable && broken && (
-              <Action kind={goes ? '' : 'main'} icon="restart" denied={denied} onClick={() => void runAgain(job)}>
+              <Action kind={goes ? '' : 'main'} icon="restart" denied={denied} onClick={() => runAgain(job, run)}>
                 Rerun failed {opensOnItems(job) ? 'items' : 'steps'}
               </Action>
             )}
             {changeable && !goes && !broken && (
-              <Action icon="restart" denied={denied} onClick={() => void runAgain(job, 'all')}>
+              <Action icon="restart" denied={denied} onClick={() => runAgain(job, run, 'all')}>
                 Run again
               </Action>
             )}
@@ -104,11 +103,11 @@ export default function RunView({ job, allocations, version = '' }: RunViewProps
                 <Action
                   icon={run.Paused ? 'play' : 'pause'}
                   denied={missingCapability('submit-job', job.Namespace)}
-                  onClick={() => void pauseRun(job, run)}
+                  onClick={() => pauseRun(job, run)}
                 >
                   {run.Paused ? 'Continue' : 'Pause'}
                 </Action>
-                <Action kind="danger" icon="stop" denied={denied} onClick={() => void cancelRun(job, run)}>
+                <Action kind="danger" icon="stop" denied={denied} onClick={() => cancelRun(job, run)}>
                   Cancel
                 </Action>
               </>
@@ -126,6 +125,7 @@ export default function RunView({ job, allocations, version = '' }: RunViewProps
         <StepDetail
           key={chosen.Name}
           job={job}
+          run={run}
           step={chosen}
           allocations={allocations}
           denied={denied}
@@ -191,6 +191,7 @@ const BAD = ['failed', 'lost'];
 
 interface StepDetailProps {
   job: Job;
+  run: Run;
   step: Step;
   allocations: AllocListStub[];
   denied: string;
@@ -198,7 +199,7 @@ interface StepDetailProps {
   kept: OutputFilesResult;
 }
 
-function StepDetail({ job, step, allocations, denied, changeable, kept }: StepDetailProps) {
+function StepDetail({ job, run, step, allocations, denied, changeable, kept }: StepDetailProps) {
   const keeps = job.TaskGroups?.some((one) => one.Name === step.Name && one.Output?.length);
   const attempts = step.Attempts ?? [];
   const known = new Map(allocations.map((one) => [one.ID, one]));
@@ -208,7 +209,7 @@ function StepDetail({ job, step, allocations, denied, changeable, kept }: StepDe
   const tasks = Object.entries(shown?.TaskStates ?? {});
   const task = (tasks.find(([, one]) => one.Failed) ?? tasks[0])?.[0];
   const status = stepStatus(step);
-  const over = !['waiting', 'running', 'retrying'].includes(step.State);
+  const over = !['waiting', 'running', 'retrying', 'paused'].includes(step.State);
   const values = Object.entries(step.Values ?? {});
   return (
     <Section
@@ -218,10 +219,10 @@ function StepDetail({ job, step, allocations, denied, changeable, kept }: StepDe
         changeable &&
         over && (
           <>
-            <Action icon="restart" denied={denied} onClick={() => void runAgain(job, step)}>
+            <Action icon="restart" denied={denied} onClick={() => runAgain(job, run, step)}>
               Rerun from here
             </Action>
-            <Action denied={denied} onClick={() => void runAgain(job, step, true)}>
+            <Action denied={denied} onClick={() => runAgain(job, run, step, true)}>
               Rerun only this step
             </Action>
           </>
