@@ -47,7 +47,7 @@ with tempfile.TemporaryDirectory() as scratch, docker_site("a") as (site, (host,
     theirs = write_project(Path(scratch, "compose"))
     host.compose(theirs, "up", "-d", "--wait")
     results = {"services": args.services, "compose_s": median_seconds(lambda: host.compose(theirs, "restart"))}
-    host.compose(theirs, "down")
+    host.compose(theirs, "stop")
     host.deploy(write_project(Path(scratch, "ours")))
     results["restart_s"] = median_seconds(lambda: site.server.cli("restart", "ours"))
     results["min_healthy_time_s"] = site.server.api("/v1/job/ours")["TaskGroups"][0]["Update"]["MinHealthyTime"] / 1e9

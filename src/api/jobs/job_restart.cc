@@ -240,6 +240,7 @@ Outcome resume_job_restart(const Request& request, const PathValues& path, const
             return fail(ErrorCode::Conflict, "the restart is not paused");
         }
         server::resume_restart(*eval.restart);
+        eval.status_description = server::describe_restart(*eval.restart);
         if (wait) {
             eval.restart->options.batch_wait = Duration{std::max<std::int64_t>(*wait, 0)};
             eval.restart->options.pause_after_batch = false;

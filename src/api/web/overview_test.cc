@@ -809,6 +809,22 @@ TEST(JobRestarts, BeginOnceAndCanBeStopped) {
     EXPECT_EQ(rig.ask("PUT", "/v1/job/web/restart").status, 200);
 }
 
+TEST(JobRestarts, RejectOptionsThatContradictEachOther) {
+    ClusterRig rig;
+    rig.register_job(overview_job("web"));
+    rig.place("web", rig.add_node("n1"));
+    for (const char* body :
+         {R"({"Method":"sideways"})",
+          R"({"Method":"in-place","BatchSize":-1})",
+          R"({"Method":"reschedule","Tasks":["t"]})",
+          R"({"Method":"rolling","BatchSize":2})"}) {
+        EXPECT_EQ(rig.ask("PUT", "/v1/job/web/restart/start", body).status, 400) << body;
+    }
+    EXPECT_EQ(rig.ask("GET", "/v1/job/web/restart").status, 404);
+    EXPECT_EQ(rig.ask("PUT", "/v1/job/web/restart/start", R"({"Method":"rolling"})").status, 200);
+    EXPECT_EQ(rig.ask("PUT", "/v1/job/web/restart/resume").status, 409) << "it is not paused";
+}
+
 // ---- explanations
 
 TEST(Explain, SaysWhyThingsAreAsTheyAre) {

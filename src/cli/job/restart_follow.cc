@@ -201,7 +201,8 @@ Result<Value> RestartFollower::answer(const model::JobRestart& restart, const Qu
 Result<int> RestartFollower::report(const model::JobRestart& restart) const {
     const std::string problems = list_problems(restart, 0);
     const bool is_rolling = restart.record.options.method == RestartMethod::Rolling;
-    if (is_rolling && !problems.empty()) {
+    // The leader's own problems come with their advice.
+    if (is_rolling && restart.status == "failed" && restart.record.problems.empty()) {
         return failure(
             "The restart did not finish. {1}\nUndo what has changed since the job started, such as "
             "a secret or an image's tag. Then start what is down with: {0} job eval "

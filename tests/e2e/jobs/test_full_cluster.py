@@ -189,7 +189,7 @@ def test_a_restart_ends_at_the_first_instance_that_crashes(tmp_path):
         deploy(agent.api(), service("web", 32, crashes, Count=2))
         (tmp_path / "broken").touch()
         done = agent.cli("job", "restart", "web", check=False)
-        assert done.returncode == 1 and "exited with 7" in done.stderr
+        assert done.returncode == 1 and "exit code 7" in done.stderr
         assert done.stdout.count("Restarting running tasks") == 1
 
 

@@ -11,6 +11,7 @@ import pytest
 from commands.test_import import manager
 from harness import BINARY, Cluster, until
 from private_network import long_test
+from releases import LAST_RELEASE, needs_last_release
 
 S = 1_000_000_000
 
@@ -147,6 +148,30 @@ def test_a_restart_survives_a_change_of_leader(tmp_path):
             output = command.communicate()[0]
         assert command.returncode == 0, output
         assert (tmp_path / "trace").read_text().split()[3:] == ["down", "up"] * 3
+
+
+@needs_last_release
+def test_every_form_works_before_an_upgrade_is_final(tmp_path):
+    with Cluster(binary=LAST_RELEASE) as cluster:
+        servers = cluster.start_servers(3)
+        (node,) = cluster.start_clients(1)
+        node.api().wait_leader()
+        service = Service(node, tmp_path, "upgraded", 2)
+        refused = service.restart()
+        assert refused.returncode == 1 and "upgrade it first" in refused.stderr, refused.stderr
+        assert "down" not in (tmp_path / "trace").read_text()
+        for server in servers:
+            server.terminate()
+            server.arguments[0] = BINARY
+            server.start()
+        follower = until("a follower", lambda: (leader := servers[0].api().get("/v1/status/leader")) and next(one for one in servers if one.addresses()["rpc"] != leader))
+        for flags in ([], ["-reschedule"], ["-rolling"]):
+            (tmp_path / "trace").write_text("")
+            done = follower.cli("job", "restart", *flags, "upgraded")
+            assert (tmp_path / "trace").read_text().split() == ["down", "up"] * 2, done.stdout + done.stderr
+        assert follower.api().get("/v1/operator/upgrade")["FeatureLevel"] == 14
+        # The last release knows only the evaluation of a rolling restart.
+        assert [one["TriggeredBy"] for one in follower.api().get("/v1/job/upgraded/evaluations")].count("job-restart") == 1
 
 
 def test_a_system_restart_ends_at_the_deadline_of_a_replacement_that_hangs(agent, tmp_path):
