@@ -27,7 +27,7 @@ enum class RestartStage : unsigned char {
     Started = 1,
     Done = 2,
     Failed = 3,
-    /// It has failed, but that is no reason to spare the others.
+    /// It has failed, but the restart goes on with the next one.
     Ignored = 4,
 };
 

@@ -6,7 +6,9 @@
 #include "state/features.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
+#include <string_view>
 
 namespace nl::server {
 namespace {
@@ -23,10 +25,12 @@ bool is_compose_project(const state::Snapshot& snapshot, const model::Job& job) 
     for (std::uint64_t age = 0; age <= std::min(job.version, kVersionsSearched); ++age) {
         if (const auto* found =
                 snapshot.job_submission(job.namespace_, job.id, job.version - age)) {
-            const std::string_view source = found->source;
-            const std::string_view line = source.substr(0, source.find('\n'));
-            return line.starts_with("# Generated from ") &&
-                   (line.ends_with(".yaml.") || line.ends_with(".yml."));
+            return std::ranges::any_of(std::views::split(found->source, '\n'), [](auto range) {
+                const std::string_view line(range);
+                return line.starts_with("# Generated from ") &&
+                       (line.contains(".yaml") || line.contains(".yml") ||
+                        line.contains(R"("compose":true)"));
+            });
         }
     }
     return false;

@@ -109,6 +109,17 @@ def test_a_restart_that_breaks_one_group_spares_the_others_even_with_yes(agent, 
     assert service.serving() == 0
 
 
+@pytest.mark.parametrize(("flags", "batches"), [([], [["a", "b"], ["c"]]), (["-rolling"], [["a", "b"], ["c"]]), (["-batch-size=1"], [["a"], ["b"], ["c"]])])
+def test_independent_services_of_a_compose_project_restart_together(agent, flags, batches):
+    name = f"project{len(batches)}{len(flags)}"
+    groups = "".join(f' group "{group}" {{\n after = {after}\n update {{\n min_healthy_time = "100ms"\n }}\n task "t" {{\n driver = "raw_exec"\n run = "sleep 600"\n'
+                     " resources {\n cpu = 20\n memory = 32\n }\n }\n }\n" for group, after in (("a", "[]"), ("b", "[]"), ("c", '["a", "b"]')))
+    agent.cli("job", "run", "-", input=f'# Written by `nomad-lite deploy`.\n# Generated from compose.yaml.\njob "{name}" {{\n{groups}}}\n')
+    agent.cli("job", "restart", *flags, name)
+    steps = agent.api().get(f"/v1/job/{name}/restart")["Record"]["Steps"]
+    assert [[step["Group"] for step in steps if step["Batch"] == number + 1] for number in range(len(batches))] == batches
+
+
 def start_restart(agent, *arguments, **streams):
     return subprocess.Popen([BINARY, "job", "restart", *arguments], env=os.environ | {"NOMAD_ADDR": "http://" + agent.addresses()["http"]},
                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **streams)
