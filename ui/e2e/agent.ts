@@ -200,7 +200,7 @@ ${more}
     return agent;
   }
 
-  /** Creates a token that may change jobs, variables and nodes, but is no management token. */
+  /** Creates a token that may change jobs, variables and nodes, but is not a management token. */
   operator(more = {}): Promise<Token> {
     return this.call('PUT', '/v1/acl/token', { Name: 'otto', Type: 'client', Policies: ['operator'], ...more });
   }
@@ -216,7 +216,7 @@ ${more}
   async startAgain(): Promise<void> {
     const config = join(this.directory, 'agent.hcl');
     const { http, rpc } = JSON.parse(readFileSync(join(this.directory, 'data/addresses.json'), 'utf8'));
-    const port = (address: string) => address.split(':').pop();
+    const port = (address = ':0') => address.split(':').pop();
     const text = readFileSync(config, 'utf8');
     writeFileSync(config, text.replace('http = 0', `http = ${port(http)}`).replace('rpc = 0', `rpc = ${port(rpc)}`));
     this.#process = this.#spawn();

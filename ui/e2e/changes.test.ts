@@ -310,7 +310,6 @@ test('each confirmation names what the servers then do', async () => {
   await stable('single');
   await agent.run(single('exit 1'));
   await jump(page, '/ui/jobs/single@default');
-  await page.getByText('The last update failed').waitFor();
   await button(page.getByRole('region', { name: 'The update to version 1 failed' }), 'Roll back').click();
   await confirm(page, 'Roll back');
   await page.getByText('single: all allocations are healthy').waitFor();

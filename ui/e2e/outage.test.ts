@@ -105,13 +105,13 @@ test('every page says within ten seconds that the only server is gone', async ()
     .getByRole('status')
     .getByText(/^As of \d+ seconds? ago/);
   await server.crash();
-  await warning.waitFor({ timeout: 10_000 });
-  await page.getByText('no server responds').first().waitFor();
-  expect(await button(page, 'live').count()).toBe(0);
+  await page.waitForTimeout(10_000);
   for (const path of [...paths, '/ui/jobs/pair@default', '/ui/jobs/run', '/ui/settings/tokens']) {
     await jump(page, path);
     expect(await warning.isVisible(), path).toBe(true);
   }
+  await page.getByText('no server responds').first().waitFor();
+  expect(await button(page, 'live').count()).toBe(0);
   await server.startAgain();
   await jump(page, '/ui/');
   await warning.waitFor({ state: 'detached' });
