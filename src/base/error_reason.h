@@ -13,8 +13,6 @@ enum class ErrorReason : unsigned char {
     AclDisabled,
     /// Another running machine has this node's identity.
     ClonedNode,
-    /// Servers before 0.6.0 refuse a member's job that has a failure limit.
-    FailureLimitUnknown,
     /// The job's modify index is not the one that the request has named.
     JobIndexConflict,
     /// The request's body has no job.

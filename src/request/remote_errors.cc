@@ -10,7 +10,7 @@ struct RemoteReason {
     ErrorReason reason;
     /// Clients and other releases depend on the names.
     std::string_view name;
-    /// What Nomad or an earlier release writes. It stays the same if today's message changes.
+    /// What Nomad writes, or a message that has lost its reason on the way, as in a stream.
     std::string_view words;
 };
 

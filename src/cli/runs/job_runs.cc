@@ -93,13 +93,7 @@ Result<int> run_job_runs(Context& context, Api& api) {
         query.emplace_back("namespace", "*");
     }
     NL_TRY_OR(const Value runs, api.get({"runs"}, std::move(query)), "Error listing runs");
-    Value::List shown;
-    for (const Value& value : Doc(runs).list()) {
-        // Servers of earlier releases ignore the parameter.
-        if (read_time(Doc(value)["SubmitTime"]) >= since) {
-            shown.push_back(value);
-        }
-    }
+    const Value::List& shown = Doc(runs).list();
     if (context.on("usage")) {
         return print_usage_totals(context, shown);
     }
@@ -265,7 +259,6 @@ Result<int> run_job_pause(Context& context, Api& api) {
         read_submission(spec).is_submitted && Doc(spec)["ParentID"].text().empty() &&
         Doc(spec)["TaskGroups"].list().size() == 1 && Doc(spec)["Status"].text() != "dead";
     if (is_submitted_array && !ends) {
-        // Older servers hold no item of a paused run.
         return pause_array(context, api, job, false);
     }
     const auto run = for_display(
