@@ -205,11 +205,12 @@ void Supervised::on_exit(const supervisor::ExitInfo& exit) {
         MemoryPeak& peak = peaks_[exit.id];
         peak.is_of_cgroup = exit.has_cgroup_peak;
         result.peak_memory_bytes = std::max(result.peak_memory_bytes, peak.bytes);
-        // A mark that a reading has seen, and has found to be mostly file cache, is that of files
-        // which were deleted since. It hides any lower peak, so the rest is only a lower bound.
+        // The supervisor subtracts the cache at the exit from the mark. If a reading has seen much
+        // more cache, the mark is that of deleted files, and the rest is only a lower bound.
         const std::int64_t known = std::max(peak.bytes, exit.largest_process_kb * 1024);
-        if (result.peak_memory_bytes <= peak.high_water_bytes &&
-            result.peak_memory_bytes > 2 * known) {
+        const std::int64_t subtracted = peak.high_water_bytes - result.peak_memory_bytes;
+        if (peak.cache_bytes > std::max<std::int64_t>(subtracted, 0) + known &&
+            result.peak_memory_bytes <= peak.high_water_bytes + known) {
             result.peak_memory_bytes = known;
             peak.is_of_cgroup = false;
         }
@@ -478,9 +479,8 @@ void Supervised::note_cgroup_memory(const client::TaskId& id, const client::Task
     MemoryPeak& peak = peaks_[id.str()];
     peak.is_of_cgroup = memory.high_water_bytes > 0;
     peak.bytes = std::max(peak.bytes, memory.memory_bytes);
-    if (memory.high_water_bytes > std::exchange(peak.high_water_bytes, memory.high_water_bytes)) {
-        peak.bytes = std::max(peak.bytes, memory.high_water_bytes - memory.reclaimable_bytes);
-    }
+    peak.high_water_bytes = memory.high_water_bytes;
+    peak.cache_bytes = std::max(peak.cache_bytes, memory.reclaimable_bytes);
 }
 
 bool Supervised::lacks_cgroup_peak(const client::TaskId& id) const {

@@ -145,6 +145,7 @@ private:
         /// The highest value that the readings have shown, and the last high-water mark.
         std::int64_t bytes{};
         std::int64_t high_water_bytes{};
+        std::int64_t cache_bytes{};
         bool is_of_cgroup{};
     };
     std::map<std::string, MemoryPeak> peaks_;

@@ -152,7 +152,11 @@ void UsageMeter::sample(
     account_time(instance, now);
     account_cpu(instance, counters.cpu_time);
     note_peak(instance, counters.memory_bytes);
-    if (before && counters.high_water_bytes > before->high_water_bytes) {
+    instance.cache_bytes = std::max(instance.cache_bytes, counters.reclaimable_bytes);
+    // Once files have been deleted, nothing tells how much of the mark was theirs.
+    const bool has_kept_cache =
+        instance.cache_bytes <= counters.reclaimable_bytes + counters.memory_bytes;
+    if (before && has_kept_cache && counters.high_water_bytes > before->high_water_bytes) {
         note_peak(instance, counters.high_water_bytes - counters.reclaimable_bytes);
     }
     if (before && counters.memory_kills > before->memory_kills) {

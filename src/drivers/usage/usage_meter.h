@@ -76,6 +76,8 @@ private:
         /// The latest reading. It is unset for a recovered task until its first one.
         std::optional<client::TaskCounters> counters{};
         bool was_killed{};
+        /// The most file cache that a reading has shown.
+        std::int64_t cache_bytes{};
     };
     struct Reservation {
         std::int64_t millicores{};

@@ -111,6 +111,16 @@ TEST_F(UsageMeterTest, APeakBetweenReadingsCountsOnceAndWithoutTheFileCache) {
     EXPECT_EQ(only_row(120).memory_kib, 10 * 1024);
 }
 
+TEST_F(UsageMeterTest, ADeletedFileIsNoPeak) {
+    meter.add(item(1), task(), false, at(0));
+    const client::TaskCounters writing{
+        .memory_bytes = kMb, .high_water_bytes = 101 * kMb, .reclaimable_bytes = 100 * kMb
+    };
+    meter.sample(item(1), writing, at(10));
+    meter.sample(item(1), {.memory_bytes = kMb, .high_water_bytes = 301 * kMb}, at(20));
+    EXPECT_EQ(only_row(60).memory_kib, 1024);
+}
+
 TEST_F(UsageMeterTest, AKillIsCountedOnce) {
     meter.add(item(1), task(), false, at(0));
     meter.sample(item(1), {.memory_bytes = kMb, .memory_kills = 1}, at(10));
