@@ -51,8 +51,8 @@ Result<std::int64_t> count_of(const Options& options, std::string_view name) {
 
 std::unexpected<Error> several_nodes(std::string_view cause) {
     return failure(
-        "{} asks for several nodes, but a job runs on one: for work on several, write a job file "
-        "with a gang",
+        "{} asks for several nodes, but a job runs on one: ask for more cores of one node with "
+        "--nodes=1 --ntasks=N, or split the work with --array",
         cause
     );
 }

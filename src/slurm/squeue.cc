@@ -261,6 +261,7 @@ std::string show_job(Row row, bool is_one_line) {
         "Command=" + label_or_null(row, "command"),
         "WorkDir=" + job.directory,
         "Comment=" + label_or_null(row, "comment"),
+        "NomadJobId=" + job.id,
         "StdErr=" + row.file("error"),
         "StdOut=" + row.file("output"),
     };

@@ -3,6 +3,7 @@
 #include "cli/output/tables.h"
 #include "cli/requests/local_agent.h"
 #include "cli/submit/read_submission.h"
+#include "model/runs/submission_numbers.h"
 
 #include <unistd.h>
 
@@ -34,6 +35,24 @@ Result<Value::List> list_in_namespace(Api& api, const std::string& ns, const std
     return Doc(jobs).list();
 }
 
+bool is_live(Doc job) {
+    return job["Status"].text() != "dead" && !job["Stop"].flag();
+}
+
+struct SlurmNames {
+    std::string number{};
+    std::string name{};
+};
+
+/// An array's number is that of its first item. Those of its other items name no job.
+SlurmNames slurm_names_of(Doc job) {
+    const std::string numbers = job["Meta"][model::kNumbersMeta].text();
+    if (numbers.empty()) {
+        return {};
+    }
+    return {numbers.substr(0, numbers.find('-')), read_submission(job).labels["job-name"]};
+}
+
 Result<Value> find_by_id_or_name(
     const Context& context, Api& api, const std::string& ns, const std::string& typed
 ) {
@@ -45,6 +64,17 @@ Result<Value> find_by_id_or_name(
                      : !is_id_of_submission(job["ID"].text(), typed) ||
                            !read_submission(job).is_submitted;
     });
+    if (!is_id && std::ranges::none_of(jobs, is_live)) {
+        NL_TRY(const Value::List all, list_in_namespace(api, ns, ""));
+        std::ranges::copy_if(all, std::back_inserter(jobs), [&](Doc job) {
+            const SlurmNames names = slurm_names_of(job);
+            return (names.number == typed || names.name == typed) &&
+                   !is_id_of_submission(job["ID"].text(), typed);
+        });
+    }
+    if (!is_id && std::ranges::count_if(jobs, is_live) == 1) {
+        return *std::ranges::find_if(jobs, is_live);
+    }
     if (jobs.size() > 1) {
         std::ranges::sort(jobs, std::greater(), create_index_of);
         return failure(
@@ -141,6 +171,24 @@ Result<Value> find_submission(const Context& context, Api& api, const std::strin
         api.use_namespace(ns);
     }
     return job;
+}
+
+JobTitles::JobTitles(Api& api, const std::string& ns) {
+    Query query{{"prefix", "job-"}, {"meta", "true"}};
+    if (!ns.empty()) {
+        query.emplace_back("namespace", ns);
+    }
+    const Value jobs = api.get_for_display({"jobs"}, std::move(query));
+    for (const Doc job : Doc(jobs).list()) {
+        if (const SlurmNames names = slurm_names_of(job); !names.name.empty()) {
+            names_[{job["Namespace"].text(), job["ID"].text()}] = names.number + " " + names.name;
+        }
+    }
+}
+
+std::string JobTitles::of(const std::string& ns, const std::string& id) const {
+    const auto found = names_.find({ns, id});
+    return found == names_.end() ? id : fmt::format("{} ({})", id, found->second);
 }
 
 Result<std::string> predecessor_named(const Context& context, Api& api, const std::string& typed) {

@@ -1,7 +1,9 @@
 #include "cli/runs/queue.h"
 
+#include "cli/output/one_line.h"
 #include "cli/output/tables.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/submission_lookup.h"
 #include "cli/runs/running_jobs.h"
 #include "model/answers/item_responses.h"
 #include "model/answers/queue_responses.h"
@@ -78,10 +80,12 @@ Result<int> run_queue_jobs(Context& context, Api& api) {
     std::vector<Row> rows{
         {"Position", "ID", "Namespace", "Priority", "Allocations", "Submitted", "Waiting For"}
     };
+    constexpr std::size_t kJobTitleWidth = 200;
+    const JobTitles titles(api, "*");
     for (const model::QueuedJob& job : waiting) {
         rows.push_back(
             {std::to_string(job.position),
-             job.job_id,
+             one_line(titles.of(job.namespace_, job.job_id), kJobTitleWidth),
              job.namespace_,
              std::to_string(job.priority),
              std::to_string(job.allocations),

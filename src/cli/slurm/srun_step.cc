@@ -3,6 +3,8 @@
 #include "base/letters.h"
 #include "base/strings.h"
 #include "cli/slurm/slurm_commands.h"
+#include "cli/submit/item_command.h"
+#include "drivers/processes/run_program.h"
 #include "io/program_lookup.h"
 #include "io/spawn.h"
 #include "io/unique_fd.h"
@@ -156,6 +158,7 @@ public:
           cards_(std::move(cards)) {}
 
     Result<int> run() {
+        NL_TRY_VOID(refuse_mpi_program());
         sigset_t signals;
         sigfillset(&signals);
         for (const int job_control : {SIGTSTP, SIGTTIN, SIGTTOU}) {
@@ -224,6 +227,25 @@ private:
             name.contains('/') ? name : io::find_program(name, variable("PATH") + ":.");
         return path.empty() ? Result<std::string>(failure("cannot find the program \"{}\"", name))
                             : path;
+    }
+
+    /// Without PMI, each task would run as rank 0 of a world of its own, and succeed.
+    Result<void> refuse_mpi_program() const {
+        if (request_.tasks == 1 || request_.options.has("mpi")) {
+            return {};
+        }
+        NL_TRY(const std::string program, find_task_program());
+        const auto libraries = drivers::run_program({"ldd", "--", program}, seconds(10));
+        if (!libraries || !libraries->output.contains("\tlibmpi")) {
+            return {};
+        }
+        return failure(
+            "{} uses MPI, but srun cannot connect its tasks. Start it with: mpirun -np {} {}\n"
+            "For independent copies, pass --mpi=none.",
+            request_.options.arguments[0],
+            request_.tasks,
+            shell_line_of(request_.options.arguments)
+        );
     }
 
     std::string path_of_pattern(const std::string& pattern, std::int64_t task) const {

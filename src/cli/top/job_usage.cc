@@ -2,6 +2,7 @@
 #include "cli/context.h"
 #include "cli/output/one_line.h"
 #include "cli/requests/lookup.h"
+#include "cli/requests/submission_lookup.h"
 #include "model/job/resources.h"
 
 #include <algorithm>
@@ -97,14 +98,17 @@ std::string task_usage_details(const Context& context, Doc task) {
     return key_values(pairs) + "\n\n" + table(rows, "-");
 }
 
-std::string task_usage_table(const Value::List& tasks, bool shows_namespace) {
+std::string task_usage_table(Api& api, const Value::List& tasks) {
+    const bool shows_namespace = api.settings().namespace_ == "*";
+    const JobTitles titles(api, api.settings().namespace_);
     std::vector<Row> rows{
         {"Job", "Task", "Data", "CPU", "Used", "Suggested", "Memory", "Peak", "Suggested", "Note"}
     };
     for (const Doc task : tasks) {
         const std::string prefix = shows_namespace ? task["Namespace"].text() + "/" : "";
+        const std::string title = titles.of(task["Namespace"].text(), task["JobID"].text());
         rows.push_back(
-            {one_line(prefix + task["JobID"].text(), kUsageNameWidth),
+            {one_line(prefix + title, kUsageNameWidth),
              usage_task_name(task),
              usage_evidence_text(task),
              usage_cpu_text(task, task["ReservedCPU"], task["ReservedMillicores"]),
@@ -166,7 +170,7 @@ Result<int> run_job_usage(Context& context) {
     }
     const bool is_cut = !context.on("all") && tasks.size() > kUsageRowsShown;
     tasks.resize(is_cut ? kUsageRowsShown : tasks.size());
-    context.ui().line(task_usage_table(tasks, api->settings().namespace_ == "*"));
+    context.ui().line(task_usage_table(*api, tasks));
     if (is_cut || Doc(report)["IsTruncated"].flag()) {
         context.ui().warn(fmt::format(
             "These {} tasks have reserved the most memory over time. To see others, name a job{}.",

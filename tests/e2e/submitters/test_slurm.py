@@ -163,7 +163,7 @@ def test_less_memory_than_any_task_can_have_is_raised(lab):
 
 def test_what_cannot_run_is_refused_by_name_and_not_queued(lab):
     before = len(lab.get("/v1/jobs?namespace=*"))
-    for flags, part in {"-N2": "gang", "--memry=1G": "--memry", "--mem=900T": "--mem", "-c 9999": "9999 cores", "-G3": "3 GPUs", "-D missing": "missing",
+    for flags, part in {"-N2": "--array", "--memry=1G": "--memry", "--mem=900T": "--mem", "-c 9999": "9999 cores", "-G3": "3 GPUs", "-D missing": "missing",
                         "-d afterok:999999": "999999", "-w elsewhere": "--nodelist", "--reboot": "--reboot", "-L matlab": "--licenses"}.items():
         done = lab.sh("one", f"sbatch {flags} --wrap true", code=1)
         assert done.stdout == "" and done.stderr.startswith("sbatch: error: ") and part in done.stderr, done.stderr
@@ -219,6 +219,24 @@ def test_exclusive_steps_take_turns(lab):
     step = "mkdir busy && sleep 0.3 && rmdir busy && echo $SLURM_STEP_ID >> steps"
     lab.sh("one", "sbatch -W", given=f"#!/bin/sh\nfor n in 1 2 3; do srun --exclusive sh -c '{step}' & done; wait")
     assert sorted(read(lab, "steps").split()) == ["0", "1", "2"]
+
+
+def test_an_mpi_program_does_not_run_as_copies_of_rank_zero(lab):
+    lab.sh("one", "echo 'int MPI_Init() { return 0; }' | cc -shared -xc -o libmpi.so -")
+    lab.sh("one", "echo 'int MPI_Init(); int main() { return MPI_Init(); }' | cc -xc -o solve - -L. -lmpi -Wl,-rpath,$PWD")
+    assert "mpirun -np 2 ./solve" in lab.sh("one", "srun -n2 ./solve", code=1).stderr
+    lab.sh("one", "srun -n2 --mpi=none ./solve && srun ./solve")
+
+
+def test_other_commands_know_a_job_by_its_number_and_name(lab):
+    lab.sh("one", "sbatch -W -J notebook --wrap true")
+    job = sbatch(lab, "-J notebook --wrap 'exec sleep 100'")
+    (name,) = re.findall(r"NomadJobId=(\S+)", lab.sh("one", f"scontrol show job {job}").stdout)
+    for typed in (job, "notebook"):
+        assert name in lab.sh("one", f"nomad-lite job status -short {typed}").stdout
+    lab.sh("one", "nomad-lite stop -yes notebook")
+    wait_for_lines(lab, f"squeue -h -j {job} -o %i")
+    assert "Several jobs" in lab.sh("one", "nomad-lite job items notebook", code=1).stderr
 
 
 def test_srun_outside_a_job_passes_on_streams_and_the_exit_code(lab):
