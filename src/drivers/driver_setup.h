@@ -15,6 +15,7 @@
 
 namespace nl::drivers {
 
+class HealthStatus;
 class MountWatch;
 
 struct RegistryOptions {
@@ -50,6 +51,8 @@ struct RegistryOptions {
     NetworkManager::OnDone on_network;
     /// The driver `user` starts it if the node has a team. It may be null.
     std::shared_ptr<MountWatch> mounts{};
+    /// It may be null too.
+    std::shared_ptr<HealthStatus> health{};
     /// Where that driver may link Slurm's commands, so that all members can run them.
     std::string slurm_directory{};
 };

@@ -7,27 +7,41 @@
 #include <algorithm>
 
 namespace nl::model {
+namespace {
+
+std::vector<std::string_view> listed_mounts(const StringMap& attributes, const char* key) {
+    const auto found = attributes.find(key);
+    return found == attributes.end() ? std::vector<std::string_view>()
+                                     : strings::split(found->second, ",");
+}
+
+bool is_declared_mount(const TeamSettings& settings, std::string_view mount) {
+    const auto overlaps = [point = std::string(mount)](const std::string& path) {
+        return !root_of_path({point}, path).empty() || !root_of_path({path}, point).empty();
+    };
+    return std::ranges::any_of(settings.shared_directories, overlaps) ||
+           std::ranges::any_of(settings.installed_paths, overlaps);
+}
+
+}  // namespace
+
+bool has_faulty_declared_mount(const StringMap& attributes, const TeamSettings& settings) {
+    const auto is_declared = [&](std::string_view one) { return is_declared_mount(settings, one); };
+    return std::ranges::any_of(listed_mounts(attributes, kLostMountsAttribute), is_declared) ||
+           std::ranges::any_of(listed_mounts(attributes, kDeadMountsAttribute), is_declared);
+}
 
 std::optional<NodeProblem> mount_problem(
     std::string_view node_id, const StringMap& attributes, const TeamSettings* settings
 ) {
-    const auto listed = [&](const char* key) {
-        const auto found = attributes.find(key);
-        return found == attributes.end() ? std::vector<std::string_view>()
-                                         : strings::split(found->second, ",");
-    };
-    const auto matters = [&](const std::string& point) {
-        const auto overlaps = [&](const std::string& path) {
-            return !root_of_path({point}, path).empty() || !root_of_path({path}, point).empty();
-        };
-        return std::ranges::count(listed(kNeededMountsAttribute), point) > 0 ||
-               (settings != nullptr &&
-                (std::ranges::any_of(settings->shared_directories, overlaps) ||
-                 std::ranges::any_of(settings->installed_paths, overlaps)));
+    const auto listed = [&](const char* key) { return listed_mounts(attributes, key); };
+    const auto matters = [&](std::string_view point) {
+        return std::ranges::contains(listed(kNeededMountsAttribute), point) ||
+               (settings != nullptr && is_declared_mount(*settings, point));
     };
     std::vector<std::string> faults;
     for (const std::string_view point : listed(kLostMountsAttribute)) {
-        if (matters(std::string(point))) {
+        if (matters(point)) {
             faults.push_back(fmt::format("{} is not mounted", point));
         }
     }
@@ -42,7 +56,7 @@ std::optional<NodeProblem> mount_problem(
                                           revision->second
                                       );
     for (const std::string_view point : listed(kDeadMountsAttribute)) {
-        if (matters(std::string(point))) {
+        if (matters(point)) {
             faults.push_back(fmt::format("{} does not respond", point));
         }
     }

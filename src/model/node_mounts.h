@@ -25,6 +25,9 @@ std::optional<NodeProblem> mount_problem(
     std::string_view node_id, const StringMap& attributes, const TeamSettings* settings
 );
 
+/// Returns true if a mount that overlaps a declared path is lost or does not respond.
+bool has_faulty_declared_mount(const StringMap& attributes, const TeamSettings& settings);
+
 /// Returns true if a mount that does not respond has kept an item from starting.
 inline bool waits_for_file_server(const StringMap& attributes) {
     return attributes.contains(kDeadMountsAttribute) && attributes.contains(kNeededMountsAttribute);

@@ -131,15 +131,34 @@ void add_fault_reason(const model::Node& node, const Context& context, model::Su
         const bool is_check = problem.name == model::kHealthCheckProblem;
         const bool concerns_items = is_check || problem.name == model::kCardsProblem ||
                                     problem.name == model::kMountsProblem;
-        if (!problem.is_error || !concerns_items) {
+        if ((!problem.is_error && !is_check) || !concerns_items) {
             continue;
         }
         if (!has_own_reason) {
             out.ineligible_reason += out.ineligible_reason.empty() ? "" : "; ";
-            // Only formats text: this shortens it.
-            out.ineligible_reason += problem.message.substr(0, problem.message.find(". "));
+            // Only formats text: `sinfo -R` has room for 20 characters.
+            std::string_view reason = problem.message;
+            for (const std::string_view start : {"The health check fails: ", "The file system "}) {
+                reason.remove_prefix(reason.starts_with(start) ? start.size() : 0);
+            }
+            out.ineligible_reason += reason.substr(0, reason.find(". "));
         }
         out.ineligible = out.ineligible || is_check;
+    }
+}
+
+/// A node without a declared mount takes only the items that no other node can run.
+void drain_nodes_without_mounts(const Context& context, std::vector<model::SubmitterNode>& nodes) {
+    const auto& team = context.state.cluster_meta().team_settings;
+    const auto lacks_mount = [&](const model::SubmitterNode& one) {
+        const model::Node& node = *context.state.node(*Uuid::parse(one.id));
+        return team && model::has_faulty_declared_mount(node.attributes, *team);
+    };
+    const bool has_sound_node = std::ranges::any_of(nodes, [&](const model::SubmitterNode& one) {
+        return one.runs_members() && one.ready && !one.ineligible && !lacks_mount(one);
+    });
+    for (model::SubmitterNode& one : nodes) {
+        one.ineligible = one.ineligible || (has_sound_node && lacks_mount(one));
     }
 }
 
@@ -213,6 +232,7 @@ std::vector<model::SubmitterNode> submitter_nodes(const Context& context) {
         add_ineligible_reason(node, nodes.back());
         add_fault_reason(node, context, nodes.back());
     }
+    drain_nodes_without_mounts(context, nodes);
     return nodes;
 }
 

@@ -4,11 +4,13 @@
 #include "api/handling/params.h"
 #include "api/handling/sorted_list.h"
 #include "api/handling/visible_verdicts.h"
+#include "api/jobs/submitter_nodes.h"
 #include "api/operations/operation_record.h"
 #include "api/routes.h"
 #include "api/status.h"
 #include "api/verdicts/conditions.h"
 #include "api/verdicts/run_strips.h"
+#include "server/verdicts/machine_condition.h"
 #include "server/verdicts/verdicts.h"
 #include "wire/json.h"
 
@@ -191,6 +193,23 @@ bool may_see_subject(const Context& c, const std::string& ns, const Subject& sub
     return may_see_nodes(c);
 }
 
+/// A member may not read nodes, but learns as much of them as `sinfo -R` shows.
+void add_nodes_for_member(const Context& c, std::vector<Subject>& problems) {
+    if (!caller_of(c).member || may_see_nodes(c)) {
+        return;
+    }
+    for (const model::SubmitterNode& node : submitter_nodes(c)) {
+        if (node.runs_members() && (!node.ready || !node.ineligible_reason.empty())) {
+            const std::string reason = node.ready ? node.ineligible_reason : "It is not connected";
+            const model::NodeProblem problem{.name = "out", .message = reason, .is_error = true};
+            problems.push_back(
+                server::machine_condition(node.id, "node", node.name, problem).subject
+            );
+            problems.back().verdict.help = "Tell an administrator, unless this was announced.";
+        }
+    }
+}
+
 Result<Look> query_overview(const Context& c, const std::string& ns, Duration runs_within) {
     model::Overview out;
     VisibleVerdicts verdicts(c);
@@ -221,6 +240,7 @@ Result<Look> query_overview(const Context& c, const std::string& ns, Duration ru
             problems.push_back(std::move(subject));
         }
     }
+    add_nodes_for_member(c, problems);
     out.problems_total = std::ssize(problems);
     ReadOptions first;
     first.per_page = kProblemsMax;

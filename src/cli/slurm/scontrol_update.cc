@@ -52,6 +52,12 @@ Result<void> update_node_states(Api& api, const slurm::Update& update) {
         }
         NL_TRY_VOID(api.put({"node", node.id, "eligibility"}, {}, body));
     }
+    NL_TRY(const slurm::Cluster after, read_slurm_cluster(api));
+    for (const slurm::Node& node : after.nodes) {
+        if (!update.drains && node.is_draining && std::ranges::contains(update.nodes, node.name)) {
+            return failure("{} stays drained until this is repaired: {}", node.name, node.reason);
+        }
+    }
     return {};
 }
 

@@ -19,6 +19,7 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -180,7 +181,18 @@ long oom_kills(const char* path) {
     }
 }
 
+/// Unlike stat, statfs is never answered from the kernel's cache. Root may lack the permission.
+static bool file_server_responds(const char* point) {
+    struct statfs answer{};
+    return statfs(point, &answer) == 0 ||
+           (errno != ESTALE && errno != ENOTCONN && errno != EIO && errno != EHOSTDOWN &&
+            errno != ETIMEDOUT && errno != ECONNABORTED);
+}
+
 int main(int argc, char** argv) {
+    if (argc == 3 && std::strcmp(argv[1], "probe") == 0) {
+        return file_server_responds(argv[2]) ? 0 : 1;
+    }
     if (argc == 2 && std::strcmp(argv[1], "pause") == 0) {
         wait_for_end();
     }

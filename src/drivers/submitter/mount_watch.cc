@@ -1,17 +1,17 @@
 #include "drivers/submitter/mount_watch.h"
 
 #include "base/strings.h"
+#include "drivers/oci/shim.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
+#include "io/spawn.h"
 #include "model/node_mounts.h"
 
 #include <fmt/ranges.h>
-#include <sys/vfs.h>
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <thread>
 
 namespace nl::drivers {
@@ -51,9 +51,10 @@ bool is_team_storage(const io::MountEntry& mount, const std::string& own_directo
 
 }  // namespace
 
-void MountWatch::start(std::string file, std::string own_directory) {
+void MountWatch::start(const std::string& state_dir, std::string own_directory) {
     const std::scoped_lock lock(mutex_);
-    file_ = std::move(file);
+    file_ = state_dir + "/mounts";
+    prober_ = install_shim(state_dir + "/user").value_or("");
     own_directory_ = std::move(own_directory);
     inventory_ = decode<Inventory>(io::read_file(file_).value_or("")).value_or(Inventory{});
     read_table();
@@ -61,6 +62,7 @@ void MountWatch::start(std::string file, std::string own_directory) {
     for (const io::MountEntry& mount : table_) {
         remember(mount, kPresentMountsMax);
     }
+    reported_ = lost_mounts();
 }
 
 void MountWatch::read_table() {
@@ -76,6 +78,12 @@ void MountWatch::read_table() {
 
 bool MountWatch::is_mounted(const std::string& point) const {
     return table_.empty() || std::ranges::count(table_, point, &io::MountEntry::point) > 0;
+}
+
+std::set<std::string> MountWatch::lost_mounts() const {
+    std::set<std::string> out(inventory_.points.begin(), inventory_.points.end());
+    std::erase_if(out, [this](const std::string& point) { return is_mounted(point); });
+    return out;
 }
 
 bool MountWatch::is_automounted(const io::MountEntry& mount) const {
@@ -125,14 +133,15 @@ MountWatch::Probe& MountWatch::probe(const io::MountEntry& mount) {
             return out;
         }
     }
-    // Unlike stat, statfs is never answered from the kernel's cache. Root may lack the permission.
-    std::packaged_task<bool()> ask([point = mount.point] {
-        struct statfs answer{};
-        constexpr std::array kServerErrors{
-            ESTALE, ENOTCONN, EIO, EHOSTDOWN, ETIMEDOUT, ECONNABORTED
-        };
-        return ::statfs(point.c_str(), &answer) == 0 ||
-               std::ranges::count(kServerErrors, errno) == 0;
+    // A thread that waits for a dead server in the kernel would keep the agent from exiting.
+    std::packaged_task<bool()> ask([prober = prober_, point = mount.point] {
+        constexpr int kNull = io::SpawnOptions::kDevNull;
+        const auto child = io::spawn_process(
+            prober,
+            {"nomad-lite-shim", "probe", point},
+            {.input = kNull, .output = kNull, .errors = kNull, .close_other_fds = true}
+        );
+        return !child || io::wait_for_child(*child) != 1;
     });
     out.point = mount.point;
     out.started = io::now();
@@ -147,6 +156,7 @@ void MountWatch::refresh() {
         return;
     }
     read_table();
+    reported_ = lost_mounts();
     std::set<std::string> dead;
     for (const io::MountEntry& mount : table_) {
         if (configured_.contains(mount.point)) {
@@ -181,14 +191,9 @@ void MountWatch::accept_loss(const std::string& revision) {
 
 StringMap MountWatch::attributes() const {
     const std::scoped_lock lock(mutex_);
-    std::set<std::string> lost;
+    const std::set<std::string> lost = lost_mounts();
     std::set<std::string> dead;
     std::set<std::string> needed;
-    for (const std::string& point : inventory_.points) {
-        if (!is_mounted(point)) {
-            lost.insert(point);
-        }
-    }
     for (const auto& [id, one] : probes_) {
         if (one.is_dead) {
             dead.insert(one.point);
@@ -207,6 +212,16 @@ StringMap MountWatch::attributes() const {
     };
     std::erase_if(out, [](const auto& entry) { return entry.second.empty(); });
     return out;
+}
+
+std::string MountWatch::loss_since_placement(bool is_restart) const {
+    const std::scoped_lock lock(mutex_);
+    for (const std::string& point : lost_mounts()) {
+        if (configured_.contains(point) && (is_restart || !reported_.contains(point))) {
+            return point + " is not mounted";
+        }
+    }
+    return "";
 }
 
 std::string MountWatch::fault_of(const std::string& directory, const std::string& proof) {

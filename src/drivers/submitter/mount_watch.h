@@ -17,9 +17,9 @@ namespace nl::drivers {
 
 class MountWatch {
 public:
-    /// Until this is called, it watches nothing. `file` keeps the mount points across reboots, and
-    /// those below `own_directory` belong to tasks.
-    void start(std::string file, std::string own_directory);
+    /// Until this is called, it watches nothing. The mount points are kept in `state_dir` across
+    /// reboots, and those below `own_directory` belong to tasks.
+    void start(const std::string& state_dir, std::string own_directory);
 
     /// Looks at the mounts again, without waiting for a file server. Call it every few seconds.
     void refresh();
@@ -31,6 +31,8 @@ public:
     /// Returns why no item may start in the directory, or "". `proof` is the job's, if it has one.
     /// It waits up to ten seconds for the directory's file server, unless that is known to be dead.
     std::string fault_of(const std::string& directory, const std::string& proof);
+    /// Describes a missing mount of /etc/fstab that the scheduler cannot have known, or returns "".
+    std::string loss_since_placement(bool is_restart) const;
 
 private:
     struct Inventory {
@@ -39,7 +41,7 @@ private:
         std::vector<std::string> points{};
         NL_FIELDS(Inventory, (1, revision), (2, points))
     };
-    /// A request to a file server, on a thread that may never end.
+    /// A request to a file server, from a process that may never end.
     struct Probe {
         std::string point{};
         Instant started{};
@@ -49,6 +51,7 @@ private:
 
     void read_table();
     bool is_mounted(const std::string& point) const;
+    std::set<std::string> lost_mounts() const;
     bool is_automounted(const io::MountEntry& mount) const;
     void remember(const io::MountEntry& mount, std::size_t limit);
     void save() const;
@@ -59,6 +62,8 @@ private:
     mutable std::mutex mutex_;
     std::string file_;
     std::string own_directory_;
+    /// The shim, which makes the requests.
+    std::string prober_;
     Inventory inventory_;
     std::vector<io::MountEntry> table_;
     /// The mount points that /etc/fstab wants mounted.
@@ -67,6 +72,8 @@ private:
     Map<Probe> probes_;
     /// The faulty mount points that have kept an item from starting.
     std::set<std::string> needed_;
+    /// The lost mounts as of the last refresh, after which the node reports them.
+    std::set<std::string> reported_;
 };
 
 }  // namespace nl::drivers

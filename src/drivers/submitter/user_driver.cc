@@ -10,6 +10,7 @@
 #include "drivers/processes/command.h"
 #include "drivers/processes/item_processes.h"
 #include "drivers/programs/launcher.h"
+#include "drivers/submitter/health_status.h"
 #include "drivers/submitter/item_weights.h"
 #include "drivers/submitter/mount_watch.h"
 #include "drivers/submitter/parent_limits.h"
@@ -74,10 +75,11 @@ public:
           item_limits_(item_cgroups(tasks().cgroups()), setup.plugin("devices")),
           weights_(item_cgroups(tasks().cgroups())),
           mounts_(group_.empty() ? nullptr : setup.options().mounts),
+          health_(setup.options().health),
           slurm_commands_(setup.options().slurm_directory),
           workers_("accounts", kAccountLookupThreads) {
         if (mounts_) {
-            mounts_->start(state_dir_ + "/mounts", alloc_dir_);
+            mounts_->start(state_dir_, alloc_dir_);
         }
         tasks().add_exit_note([this](const client::TaskId& id, client::ExitResult& result) {
             result.oom_killed =
@@ -224,12 +226,9 @@ private:
             return;
         }
         // This can block, which only the start of a member's task may.
-        if (mounts_ && model::is_member_namespace(task.namespace_)) {
-            const std::string fault = mounts_->fault_of(
-                env_value(*spec, launcher::kDirectory), env_value(*spec, launcher::kProof)
-            );
-            if (!fault.empty()) {
-                refuse(fail(ErrorCode::Unavailable, "the file system {}", fault).error(), true);
+        if (model::is_member_namespace(task.namespace_)) {
+            if (const Result<void> sound = check_machine_for(task.id, *spec); !sound) {
+                refuse(sound.error(), true);
                 return;
             }
         }
@@ -243,6 +242,27 @@ private:
                 confirm({});
             }
         );
+    }
+
+    /// The scheduler decides which faults send an item elsewhere. So the item returns to it if the
+    /// machine has one that its placement did not take into account, as after a reboot.
+    Result<void> check_machine_for(const client::TaskId& id, const supervisor::SpawnSpec& spec) {
+        if (health_ && !health_->passes()) {
+            return fail(ErrorCode::Unavailable, "{}", model::kHealthCheckPhrase);
+        }
+        if (!mounts_) {
+            return {};
+        }
+        std::string fault = mounts_->fault_of(
+            env_value(spec, launcher::kDirectory), env_value(spec, launcher::kProof)
+        );
+        if (fault.empty()) {
+            fault = mounts_->loss_since_placement(id.attempt > 1);
+        }
+        if (!fault.empty()) {
+            return fail(ErrorCode::Unavailable, "the file system {}", fault);
+        }
+        return {};
     }
 
     Result<supervisor::SpawnSpec> launcher_of(
@@ -348,6 +368,7 @@ private:
     ItemWeights weights_;
     /// Null without a team.
     const std::shared_ptr<MountWatch> mounts_;
+    const std::shared_ptr<HealthStatus> health_;
     SlurmCommands slurm_commands_;
     std::mutex mutex_;
     std::string shim_;

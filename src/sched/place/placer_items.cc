@@ -1,5 +1,6 @@
 // Applies the room of failed services, and the faults of nodes, to the items of `job submit -here`.
 
+#include "model/node_mounts.h"
 #include "model/runs/submission.h"
 #include "sched/place/placer_pass.h"
 #include "sched/place/submitter_items.h"
@@ -40,12 +41,32 @@ void Placer::avoid_faulty_nodes(Pass& pass) const {
         return;
     }
     static const std::string kReason(kFaultyNodeConstraint);
+    const auto avoid = [&](std::uint32_t position) {
+        pass.feasible[position] = 0;
+        pass.unique_why[position] = &kReason;
+    };
+    const auto& team = snapshot_.cluster_meta().team_settings;
+    std::vector<std::uint32_t> sound;
+    std::vector<std::uint32_t> without_mount;
     for (std::uint32_t position = 0; position < candidates_.size(); ++position) {
-        if (pass.feasible[position] != 0 &&
-            avoids_node(snapshot_, pass.job, candidates_.node(position).id, in_.now)) {
-            pass.feasible[position] = 0;
-            pass.unique_why[position] = &kReason;
+        const model::Node& node = candidates_.node(position);
+        if (pass.feasible[position] == 0) {
+            continue;
         }
+        if (avoids_node(snapshot_, pass.job, node.id, in_.now)) {
+            avoid(position);
+        } else if (team && model::has_faulty_declared_mount(node.attributes, *team)) {
+            without_mount.push_back(position);
+        } else {
+            sound.push_back(position);
+        }
+    }
+    // Nobody knows which mounts an item reads, but without another node it is worth a try.
+    if (!without_mount.empty() && std::ranges::any_of(sound, [&](std::uint32_t position) {
+            RegexCache regexes;
+            return is_large_enough(candidates_, position, pass.group, regexes);
+        })) {
+        std::ranges::for_each(without_mount, avoid);
     }
 }
 

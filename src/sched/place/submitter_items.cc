@@ -61,9 +61,23 @@ bool avoids_node(
     return fault != nullptr && now < fault->retry_time;
 }
 
+bool is_large_enough(
+    const Candidates& candidates,
+    std::uint32_t position,
+    const model::TaskGroup& group,
+    RegexCache& regexes
+) {
+    const state::ResourceSum asked = state::sum_of(group);
+    Rng rng(0);
+    return asked.memory_mb <= candidates.columns.memory[position] &&
+           asked.disk_mb <= candidates.columns.disk[position] &&
+           NodeUse(candidates.node(position))
+               .assign(group, state::group_resources(group), regexes, rng)
+               .has_value();
+}
+
 bool has_only_faulty_nodes(const state::Snapshot& snapshot, const model::Job& job, WallTime now) {
     const model::TaskGroup& group = job.task_groups.at(0);
-    const state::ResourceSum asked = state::sum_of(group);
     RegexCache regexes;
     Feasibility feasibility(job, group, snapshot, regexes);
     const Candidates candidates(snapshot, job);
@@ -71,13 +85,8 @@ bool has_only_faulty_nodes(const state::Snapshot& snapshot, const model::Job& jo
     for (std::uint32_t i = 0; i < candidates.size(); ++i) {
         const model::Node& node = candidates.node(i);
         // The job is never tried on a node that is too small, so that one never counts as faulty.
-        Rng rng(0);
-        const bool is_large_enough =
-            asked.memory_mb <= candidates.columns.memory[i] &&
-            asked.disk_mb <= candidates.columns.disk[i] &&
-            NodeUse(node).assign(group, state::group_resources(group), regexes, rng).has_value();
-        if (!is_large_enough || model::refuses_batch_work(node.attributes) ||
-            feasibility.check(node) != nullptr) {
+        if (!is_large_enough(candidates, i, group, regexes) ||
+            model::refuses_batch_work(node.attributes) || feasibility.check(node) != nullptr) {
             continue;
         }
         const model::NodeFault* fault = fault_on_node(snapshot, job, node.id);

@@ -8,6 +8,9 @@
 
 namespace nl::sched {
 
+class Candidates;
+class RegexCache;
+
 /// Returns true if new items on this node get model::ItemCores instead of dedicated cores.
 bool gives_item_cores(const model::Node& node);
 
@@ -18,6 +21,14 @@ std::size_t item_capacity(const state::Snapshot& snapshot, const model::TaskGrou
 /// Returns true if the job must not start an item on the node yet, because earlier ones could not.
 bool avoids_node(
     const state::Snapshot& snapshot, const model::Job& job, const Uuid& node, WallTime now
+);
+
+/// Returns true if the group fits on the candidate when that is empty.
+bool is_large_enough(
+    const Candidates& candidates,
+    std::uint32_t position,
+    const model::TaskGroup& group,
+    RegexCache& regexes
 );
 
 /// Returns true if every node that could run the job has been faulty for model::kNodeFaultPatience.

@@ -131,6 +131,9 @@ def test_srun_waits_for_a_node_whose_health_check_fails(pair):
     with ThreadPoolExecutor() as pool:
         with broken(pair, "unhealthy"):
             wait_for_report(pair, "unhealthy")
+            assert "The fan has stopped" in first.sh("one", "sinfo -R").stdout
+            assert "The fan has stopped" in first.sh("one", "nomad-lite top -once", code=None).stdout
+            assert "stays drained" in first.refused("slurm", "scontrol", "update", "NodeName=gpu2", "State=RESUME")
             command = pool.submit(first.sh, "one", "srun --mem=100M -w gpu2 hostname")
             until("the job to wait", standings)
             assert standings() != ["unfit"], "srun gives up a job that no node can ever run"
@@ -142,6 +145,9 @@ def test_a_lost_mount_is_reported_until_its_loss_is_accepted(pair):
     first = pair[0]
     with broken(pair, "unmounted"):
         wait_for_report(pair, "unmounted")
+        # An item from another directory may read that mount too, so it runs there only if it must.
+        assert first.sh("one", "cd /tmp && srun --mem=100M -w gpu2 -D /tmp hostname").stdout == "gpu2\n"
+        assert lines_of(first, "sinfo -h -n gpu2 -o %t") == ["drain"]
         first.cli(*conditions(first).split("`sudo nomad-lite ")[1].split("`")[0].split())
         until("the accepted loss", lambda: conditions(first) == "[]")
     # The node knows the mount again once a job has used it.

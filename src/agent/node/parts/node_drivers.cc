@@ -39,6 +39,7 @@ Result<void> NodeDrivers::open(drivers::NetworkManager::OnDone on_network) {
                          ) { return names_->resolver_for(net_ns, alloc); }},
         .on_network = std::move(on_network),
         .mounts = std::make_shared<drivers::MountWatch>(),
+        .health = health_,
         .slurm_directory = setup_->options.data_dir + "/slurm"
     };
     const model::Node facts = drivers::fingerprint_host(host_options(*setup_));

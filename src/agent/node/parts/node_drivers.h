@@ -9,6 +9,7 @@
 #include "agent/node/parts/node_loop.h"
 #include "agent/node/parts/node_setup.h"
 #include "drivers/registry.h"
+#include "drivers/submitter/health_status.h"
 
 #include <memory>
 #include <mutex>
@@ -44,6 +45,7 @@ public:
     std::vector<std::string> healthy() const;
     /// Returns where Docker keeps its images and containers, or "" if it has not said.
     std::string docker_directory() const;
+    drivers::HealthStatus& health() const { return *health_; }
 
 private:
     /// Starts a task whose image is stored on the servers.
@@ -53,6 +55,7 @@ private:
     NodeLoop* loop_;
     NodeDns* names_;
     NodeImageRelay relay_;
+    std::shared_ptr<drivers::HealthStatus> health_{std::make_shared<drivers::HealthStatus>()};
     std::unique_ptr<drivers::Registry> registry_;
     mutable std::mutex mutex_;
     std::vector<std::string> healthy_;

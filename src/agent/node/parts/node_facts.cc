@@ -83,7 +83,9 @@ Result<void> NodeFingerprinter::open(const Publisher* publisher, const NodeDns& 
     NL_TRY(HealthCheck::Options check, HealthCheck::read_options(setup_->options.config.options));
     if (!check.program.empty()) {
         health_problem_ = HealthCheck::pending();
+        drivers_->health().set(health_problem_);
         const auto report = [this](const std::optional<model::NodeProblem>& problem) {
+            drivers_->health().set(problem);
             loop_->post([this, problem] {
                 if (std::exchange(health_problem_, problem) != problem) {
                     io::log_info("client", "{}", problem ? problem->message : "the health check passes");
