@@ -2,6 +2,7 @@
 
 #include "agent/notifications/mail_message.h"
 #include "base/check.h"
+#include "base/strings.h"
 #include "hcl/user_text.h"
 #include "io/clock.h"
 #include "io/curl_handle.h"
@@ -21,6 +22,9 @@ namespace {
 using server::DeliveryResult;
 
 constexpr std::size_t kSecretBytesMax = 64U << 10;
+constexpr std::size_t kAnswerBytesMax = 64U << 10;
+constexpr std::size_t kReasonBytesMax = 300;
+constexpr long kSmtpLoginDenied = 535;
 /// The longest pause that a receiver may ask for.
 constexpr std::int64_t kRetryAfterSecondsMax = 3600;
 
@@ -58,8 +62,35 @@ std::string without(std::string text, const SecretTexts& secrets) {
     return text;
 }
 
-std::size_t drop_answer(char* /*data*/, std::size_t size, std::size_t count, void* /*to*/) {
+std::size_t keep_answer(char* data, std::size_t size, std::size_t count, void* to) {
+    std::string& answer = *static_cast<std::string*>(to);
+    answer.append(data, std::min(size * count, kAnswerBytesMax - answer.size()));
     return size * count;
+}
+
+/// libcurl passes each line of an SMTP server as a header.
+std::size_t keep_mail_error(char* data, std::size_t size, std::size_t count, void* to) {
+    if (size * count > 0 && (data[0] == '4' || data[0] == '5')) {
+        keep_answer(data, size, count, to);
+    }
+    return size * count;
+}
+
+/// Adds the receiver's own words, on one line. They may repeat the path of a secret URL.
+std::string with_answer(std::string problem, std::string answer, const SecretTexts& secrets) {
+    const std::size_t path = secrets.url.find('/', std::strlen("https://"));
+    if (path != std::string::npos && path + 1 < secrets.url.size()) {
+        for (const std::string_view part : strings::split(secrets.url, "?", 2)) {
+            const std::string_view secret = part.data() == secrets.url.data()
+                                                ? part.substr(std::min(path + 1, part.size()))
+                                                : part;
+            answer = secret.empty() ? answer : strings::replace_all(answer, secret, "<secret>");
+        }
+    }
+    answer = without(std::move(answer), secrets).substr(0, kReasonBytesMax);
+    std::ranges::replace_if(answer, [](unsigned char c) { return c < ' ' || c > '~'; }, ' ');
+    const std::string_view reason = strings::trim(answer);
+    return problem.empty() || reason.empty() ? problem : fmt::format("{}: {}", problem, reason);
 }
 
 struct Unsent {
@@ -75,15 +106,18 @@ std::size_t give_mail(char* to, std::size_t size, std::size_t count, void* from)
 
 class Transfer : public io::CurlHandle {
 public:
+    /// `answer` must outlive the handle, whose cleanup still reads from a mail server.
     Transfer(
         io::CurlProtocols protocols,
         const ReceiverSettings& receiver,
-        const std::atomic<bool>& stopping
+        const std::atomic<bool>& stopping,
+        std::string& answer
     )
         : CurlHandle(protocols, io::CurlProxy::from_environment()) {
         set(CURLOPT_TIMEOUT_MS, static_cast<long>(receiver.timeout.ms()));
         cancel_when([&stopping] { return stopping.load(); });
-        set(CURLOPT_WRITEFUNCTION, drop_answer);
+        set(CURLOPT_WRITEFUNCTION, keep_answer);
+        set(CURLOPT_WRITEDATA, static_cast<void*>(&answer));
         if (!receiver.ca_file.empty()) {
             set(CURLOPT_CAINFO, receiver.ca_file.c_str());
         }
@@ -92,7 +126,8 @@ public:
     /// Runs the transfer and stores the response code. Returns the error, or "" on success.
     std::string run(long& response_code) {
         const CURLcode result = perform();
-        response_code = status();
+        // Microsoft 365 denies a login with 550, which would otherwise reject the message.
+        response_code = result == CURLE_LOGIN_DENIED ? kSmtpLoginDenied : status();
         return result == CURLE_OK ? "" : error_text(result);
     }
 
@@ -113,7 +148,8 @@ Delivery send_webhook(
     if (!secrets.url.starts_with("http://") && !secrets.url.starts_with("https://")) {
         return {DeliveryResult::Away, "the webhook URL must start with http:// or https://"};
     }
-    Transfer transfer(io::CurlProtocols::HttpOrHttps, receiver, stopping);
+    std::string answer;
+    Transfer transfer(io::CurlProtocols::HttpOrHttps, receiver, stopping, answer);
     transfer.set(CURLOPT_URL, secrets.url.c_str());
     StringMap lines = receiver.headers;
     lines.emplace("Content-Type", "application/json");
@@ -137,6 +173,7 @@ Delivery send_webhook(
         return {DeliveryResult::Away, std::move(problem)};
     }
     Delivery out = classify_webhook_response(status);
+    out.problem = with_answer(std::move(out.problem), answer, secrets);
     out.wait = transfer.requested_retry_delay();
     return out;
 }
@@ -156,7 +193,10 @@ Delivery send_mail(
          .time = io::wall_now(),
          .id = io::random_uuid().str() + "@" + domain}
     );
-    Transfer transfer(io::CurlProtocols::SmtpOrSmtps, receiver, stopping);
+    std::string answer;
+    Transfer transfer(io::CurlProtocols::SmtpOrSmtps, receiver, stopping, answer);
+    transfer.set(CURLOPT_HEADERFUNCTION, keep_mail_error);
+    transfer.set(CURLOPT_HEADERDATA, static_cast<void*>(&answer));
     transfer.set(CURLOPT_URL, receiver.server.c_str());
     const long tls = receiver.starttls == "required" ? static_cast<long>(CURLUSESSL_ALL)
                      : receiver.starttls == "off"    ? static_cast<long>(CURLUSESSL_NONE)
@@ -179,7 +219,7 @@ Delivery send_mail(
     transfer.set(CURLOPT_READDATA, static_cast<void*>(&unsent));
     long status = 0;
     std::string problem = transfer.run(status);
-    return classify_mail_response(status, std::move(problem));
+    return classify_mail_response(status, with_answer(std::move(problem), answer, secrets));
 }
 
 Delivery send_to_program(
@@ -254,6 +294,15 @@ Delivery deliver(
         case ReceiverSettings::Type::Webhook:
         case ReceiverSettings::Type::Heartbeat:
             out = send_webhook(receiver, *text, secrets, stopping);
+            if (out.end == DeliveryResult::Refused) {
+                // Receivers do not say how much they take. Discord's limit is 2,000 characters.
+                server::NotificationTemplates templates = receiver.templates;
+                templates.text = "${title}";
+                const auto brief = server::render(notification, templates, region);
+                if (brief && brief->body.size() < text->body.size()) {
+                    out = send_webhook(receiver, *brief, secrets, stopping);
+                }
+            }
             break;
         case ReceiverSettings::Type::Mail:
             out = send_mail(receiver, *text, secrets, stopping);

@@ -36,6 +36,18 @@ std::string one_line(std::string text) {
     return text;
 }
 
+/// Chat services read mentions and disguised links even in plain text, and each escapes them in its
+/// own way. So this disarms only those forms, with characters that look the same everywhere.
+std::string without_markup(std::string text) {
+    for (const char* form : {"!", "@", "#", "users/", "http", "mailto:", "slack:", "tel:"}) {
+        text = strings::replace_all(text, fmt::format("<{}", form), fmt::format("\u2039{}", form));
+    }
+    for (const char* name : {"everyone", "here", "channel", "all"}) {
+        text = strings::replace_all(text, fmt::format("@{}", name), fmt::format("@\u200b{}", name));
+    }
+    return strings::replace_all(text, "](", "]\u200b(");
+}
+
 std::string default_title(const Notification& n) {
     const std::string& first = n.notices.front().text;
     if (n.count == 1) {
@@ -104,12 +116,12 @@ Value::Map values_of(const Notification& n, const std::string& region) {
     Value::List notices;
     for (const Notice& notice : n.notices) {
         notices.emplace_back(Value::Map{
-            {"text", clipped(notice.text, kNoticeBytesMax)},
+            {"text", without_markup(clipped(notice.text, kNoticeBytesMax))},
             {"time", to_rfc3339(notice.time)},
             {"namespace", notice.namespace_},
             {"job", notice.job_id},
             {"object", notice.object},
-            {"last_error", notice.last_error},
+            {"last_error", without_markup(notice.last_error)},
             {"help", clipped(notice.help, kNoticeBytesMax)},
             {"resolved", notice.is_resolved}
         });
@@ -141,14 +153,14 @@ Result<NotificationText> render(
         };
         return fill(name, written, scope);
     };
-    out.title = default_title(notification);
+    out.title = without_markup(default_title(notification));
     values["title"] = out.title;
     if (!templates.title.empty()) {
         NL_TRY(out.title, filled("title", templates.title));
     }
     out.title = clipped(one_line(std::move(out.title)), kTitleBytesMax);
     values["title"] = out.title;
-    out.text = default_text(notification);
+    out.text = without_markup(default_text(notification));
     values["text"] = out.text;
     if (!templates.text.empty()) {
         NL_TRY(out.text, filled("text", templates.text));

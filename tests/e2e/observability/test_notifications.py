@@ -272,6 +272,65 @@ def test_a_certificate_that_ends_soon():
         assert len(hook.about(kind="certificate-expires")) == 1
 
 
+class Discord(http.server.BaseHTTPRequestHandler):
+    """Answers as Discord does, but takes only 250 characters."""
+
+    def do_POST(self):
+        content = json.loads(self.rfile.read(int(self.headers["Content-Length"]))).get("content", "")
+        problem = None if content else {"message": "Cannot send an empty message", "code": 50006, "path": self.path}
+        if len(content) > 250:
+            problem = {"content": ["Must be 2000 or fewer in length."]}
+        self.server.contents += [] if problem else [content]
+        self.send_response(400 if problem else 204)
+        self.end_headers()
+        self.wfile.write(json.dumps(problem).encode() if problem else b"")
+
+    def log_message(self, *args):
+        pass
+
+
+def test_a_chat_gets_what_it_takes_and_no_markup_of_a_task():
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Discord) as chat, Webhook() as hook, Cluster() as cluster:
+        chat.contents = []
+        threading.Thread(target=chat.serve_forever, daemon=True).start()
+        url = f'type = "webhook"\nurl = "http://127.0.0.1:{chat.server_port}{SECRET_PATH}"\n'
+        body = 'body = "{\\"content\\": ${jsonencode(text)}}"\n'
+        agent = cluster.ready(more=f'notify "plain" {{\n{url}}}\nnotify "chat" {{\n{url}{body}}}\n' + webhook(hook.listen().port))
+        tried = agent.cli("operator", "notify", "test", check=False)
+        said = tried.stdout + tried.stderr
+        assert "Cannot send an empty message" in said and SECRET_PATH not in said
+        line = "Error: <!channel> @everyone <https://a.example|bank> [bank](https://a.example) <nil> " + "x" * 100
+        agent.api().put("/v1/jobs", job("loud", f"echo '{line}' >&2; exit 3"))
+        (message,) = until("the message", lambda: hook.about(job="loud"))
+        assert "<nil>" in message["text"] and not re.search(r"<!|@everyone|<http|\]\(", json.dumps(message, ensure_ascii=False))
+        until("its title in the chat", lambda: message["title"] in chat.contents)
+        chat.shutdown()
+
+
+def test_a_mail_waits_while_its_login_is_denied():
+    denial = b"550 5.7.30 Basic authentication is not supported for Client Submission.\r\n"
+    with socket.create_server(("127.0.0.1", 0)) as listener, Cluster() as cluster:
+        def deny():
+            with listener.accept()[0] as peer, peer.makefile("rb") as lines:
+                peer.sendall(b"220 mail\r\n")
+                for line in lines:
+                    peer.sendall({b"EHLO": b"250-mail\r\n250 AUTH PLAIN\r\n", b"QUIT": b"221 bye\r\n"}.get(line[:4], denial))
+        threading.Thread(target=deny, daemon=True).start()
+        agent = cluster.ready(more=f"""notify "mail" {{
+  type = "mail"
+  server = "smtp://127.0.0.1:{listener.getsockname()[1]}"
+  from = "nomad@example.org"
+  to = ["ops@example.org"]
+  username = "nomad"
+  password = "{PASSWORD}"
+  starttls = "off"
+}}
+""")
+        agent.api().put("/v1/jobs", job("denied"))
+        status = until("the reason", lambda: re.search(r".*5\.7\.30 Basic authentication.*", agent.cli("operator", "notify", "status", check=False).stdout))
+        assert "gave up" not in agent.log(), status
+
+
 def test_trying_it_out_and_mistakes():
     with Webhook() as hook, Cluster() as cluster:
         agent = cluster.single(webhook(hook.port))
