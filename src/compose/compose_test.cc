@@ -366,6 +366,24 @@ std::string outcome(FakeFiles& files, const Node& root) {
                 : "error: " + made.error().message;
 }
 
+TEST(Compose, AKeyThatStartsWorkIsRefusedUntilItIsRenamed) {
+    const auto imported = [](const std::string& text) {
+        FakeFiles files;
+        return outcome(files, read_yaml(text, 0, "compose.yaml")->at(0));
+    };
+    const std::string app = "services:\n  app:\n    image: app:1\n";
+    for (const auto& [indent, key] : std::vector<std::pair<std::string, std::string>>{
+             {"", "jobs: { report: { image: 'app:1' } }"},
+             {"    ", "post_start: [{ command: after }]"},
+             {"    ", "pre_start: [{ command: before }]"},
+             {"    ", "pre_stop: [{ command: last }]"},
+             {"    ", "provider: { type: model }"}
+         }) {
+        EXPECT_TRUE(imported(app + indent + key).contains("starts work")) << key;
+        EXPECT_FALSE(imported(app + indent + "x-" + key).starts_with("error")) << key;
+    }
+}
+
 TEST(Compose, EveryWordIsInTheJobOrInANote) {
     std::ifstream in(std::filesystem::path(source_dir()) / "src/compose/testdata/every_word.yaml");
     const std::string text{std::istreambuf_iterator(in), {}};

@@ -332,7 +332,7 @@ Result<void> add_separate_groups(
     Draft& draft, const std::vector<Step>& steps, const Deployment* web, HclBody& job
 ) {
     NL_TRY(std::vector<SeparateService> services, separate_services(draft, steps));
-    note_ignored_keys(draft, steps);
+    NL_TRY_VOID(check_keys(draft, steps));
     note_needs(draft);
     std::map<std::string, HclBody> web_services;
     if (web != nullptr) {
@@ -378,7 +378,7 @@ Result<void> add_shared_group(
     for (const Step& step : steps) {
         NL_TRY_VOID(add_service(draft, step, is_alone, tasks));
     }
-    note_ignored_keys(draft, steps);
+    NL_TRY_VOID(check_keys(draft, steps));
     note_needs(draft);
     NL_TRY(HclBody service, web != nullptr ? web_service(draft, *web) : HclBody());
     fill_group(

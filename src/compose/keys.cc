@@ -27,6 +27,8 @@ constexpr std::string_view kNoCounterpart = "is ignored: jobs have no equivalent
 constexpr std::string_view kDesktop = "is ignored: it applies only to other operating systems";
 constexpr std::string_view kOneNetwork =
     "is ignored: a job's containers share a single private network";
+/// Marks keys that start work in Compose. Ignoring one would leave that work undone.
+constexpr std::string_view kStartsWork = "!";
 /// Marks keys whose effect a job has by default, or that only inform readers and Compose tools.
 constexpr std::string_view kNeedless = "-";
 
@@ -195,7 +197,7 @@ constexpr std::array kServiceKeys{
     Key{"mem_reservation"},
     Key{"mem_swappiness", "is ignored: tasks do not use swap"},
     Key{"memswap_limit", "is ignored: tasks do not use swap"},
-    Key{"models", kNoCounterpart},
+    Key{"models", kStartsWork},
     Key{"network_mode"},
     Key{"networks"},
     Key{"networks.*"},
@@ -208,6 +210,8 @@ constexpr std::array kServiceKeys{
     Key{"networks.*.link_local_ips", kOneNetwork},
     Key{"networks.*.mac_address", "is ignored: use mac_address in the task's config"},
     Key{"networks.*.priority", kOneNetwork},
+    Key{"networks.*.use_service_name_alias", "is ignored: a service's name always resolves", "true"
+    },
     Key{"oom_kill_disable", kNoCounterpart},
     Key{"oom_score_adj"},
     Key{"pid"},
@@ -222,12 +226,12 @@ constexpr std::array kServiceKeys{
     Key{"ports.protocol", kNeedless},
     Key{"ports.published"},
     Key{"ports.target"},
-    Key{"post_start", "is ignored: use a task with lifecycle { hook = \"poststart\" }"},
-    Key{"pre_start", "is ignored: use a task with lifecycle { hook = \"prestart\" }"},
-    Key{"pre_stop", "is ignored: use a task with lifecycle { hook = \"poststop\" }"},
+    Key{"post_start", kStartsWork},
+    Key{"pre_start", kStartsWork},
+    Key{"pre_stop", kStartsWork},
     Key{"privileged"},
     Key{"profiles"},
-    Key{"provider", kNoCounterpart},
+    Key{"provider", kStartsWork},
     Key{"pull_policy"},
     Key{"pull_refresh_after", "is ignored: use force_pull = true to pull the image at each start"},
     Key{"read_only"},
@@ -255,6 +259,7 @@ constexpr std::array kServiceKeys{
     Key{"ulimits.*"},
     Key{"ulimits.*.hard"},
     Key{"ulimits.*.soft"},
+    Key{"umask", "is ignored: call umask in the entry point"},
     Key{"use_api_socket", kNoCounterpart},
     Key{"user"},
     Key{"userns_mode"},
@@ -302,6 +307,7 @@ constexpr std::array kTopKeys{
     Key{"include.env_file"},
     Key{"include.path"},
     Key{"include.project_directory"},
+    Key{"jobs", kStartsWork},
     Key{"models", kNoCounterpart},
     Key{"name"},
     Key{"networks"},
@@ -386,6 +392,15 @@ public:
         } else if (!node.items.empty() || (!node.text.empty() && node.text != key->usual)) {
             if (key->left_out == kNeedless) {
                 needless.emplace(key->path);
+            } else if (key->left_out == kStartsWork) {
+                refusal = draft_.input_error(
+                    node,
+                    "{}{} starts work that this job would leave out. Make that work a service, or "
+                    "a task with a lifecycle block in the job file, and rename the key to x-{}",
+                    who_,
+                    shown,
+                    shown
+                );
             } else if (draft_.spread && key->path.starts_with("deploy.placement.")) {
                 draft_.note(node, "{}{} is ignored: add a spread or constraint block", who_, shown);
             } else {
@@ -396,6 +411,7 @@ public:
 
     /// Keys that were found and need no equivalent.
     std::set<std::string, std::less<>> needless;
+    Result<void> refusal;
 
 private:
     const Key* find(std::string_view path) const {
@@ -471,7 +487,7 @@ Result<void> check_external_access(const Draft& draft, const Node& service) {
     );
 }
 
-void note_ignored_keys(Draft& draft, const std::vector<Step>& steps) {
+Result<void> check_keys(Draft& draft, const std::vector<Step>& steps) {
     KeyChecker top(draft, kTopKeys, "");
     for (const Node& member : draft.project.root.items) {
         // Only the services that run are checked, below.
@@ -479,10 +495,12 @@ void note_ignored_keys(Draft& draft, const std::vector<Step>& steps) {
             top.word(member, "", member.name);
         }
     }
+    NL_TRY_VOID(top.refusal);
     std::set<std::string, std::less<>> needless = std::move(top.needless);
     for (const Step& step : steps) {
         KeyChecker words(draft, kServiceKeys, step.service->name + ": ");
         words.inspect(*step.service, "", "");
+        NL_TRY_VOID(words.refusal);
         needless.merge(words.needless);
         note_external_networks(draft, *step.service);
         note_addresses(draft, *step.service);
@@ -492,6 +510,7 @@ void note_ignored_keys(Draft& draft, const std::vector<Step>& steps) {
             {}, "these keys are not needed in a job and are ignored: {}", fmt::join(needless, ", ")
         );
     }
+    return {};
 }
 
 }  // namespace nl::compose

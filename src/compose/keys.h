@@ -12,6 +12,7 @@ namespace nl::compose {
 Result<void> check_external_access(const Draft& draft, const Node& service);
 
 /// Adds notes for the unsupported and unknown keys at the top level and in the services that run.
-void note_ignored_keys(Draft& draft, const std::vector<Step>& steps);
+/// Errors: InvalidArgument, for one that would start work.
+Result<void> check_keys(Draft& draft, const std::vector<Step>& steps);
 
 }  // namespace nl::compose

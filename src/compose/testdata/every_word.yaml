@@ -117,17 +117,12 @@ services:
     mem_reservation: 100m
     mem_swappiness: 10
     memswap_limit: 2g
-    models: [llm]
     oom_kill_disable: true
     oom_score_adj: 10
     pid: host
     pids_limit: 100
     platform: linux/arm64
-    post_start: [{ command: after }]
-    pre_start: [{ command: before }]
-    pre_stop: [{ command: last }]
     privileged: true
-    provider: { type: model }
     pull_policy: always
     pull_refresh_after: 1d
     read_only: true
