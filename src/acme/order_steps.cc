@@ -445,6 +445,11 @@ void CertificateRenewer::wait(const Authority& at, const request::Response& resp
     const WallTime now = shared_.now;
     progress_.waiting_since = progress_.waiting_since.is_zero() ? now : progress_.waiting_since;
     const Duration waited = now - progress_.waiting_since;
+    if (waited >= kPollFor && progress_.order && progress_.order->status == "pending") {
+        // ZeroSSL leaves a failed challenge pending, so only a new order repeats it.
+        on_ca_rejection(at, {"timeout", "the challenge was not validated in time"}, Failure::Order);
+        return;
+    }
     if (waited >= kPollFor) {
         fail_attempt(
             acme_state_.record(name_),

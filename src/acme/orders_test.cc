@@ -318,6 +318,16 @@ TEST(Orders, TheNextAuthorityIsAskedWhenOneRefusesLimitsOrIsAway) {
     EXPECT_EQ(away.status(kShop).state, "valid");
 }
 
+TEST(Orders, AChallengeThatStaysPendingGoesToTheNextAuthority) {
+    SimulatedCluster cluster(1);
+    cluster.first.ends_validation = false;
+    cluster.publish(kShop);
+    cluster.changed();
+    cluster.run(minutes(35));
+    EXPECT_EQ(cluster.status(kShop).state, "valid");
+    EXPECT_EQ(cluster.second.orders.size(), 1U);
+}
+
 TEST(Orders, WhatIsCoveredIsNotOrdered) {
     SimulatedCluster cluster(1);
     const WallTime ends = cluster.now + kDay;

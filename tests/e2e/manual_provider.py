@@ -29,7 +29,7 @@ def main():
             "BAO_TOKEN": "root",
             "CLIENT_ID": client,
             "CLIENT_SECRET": secret,
-            "CI_JOB_JWT": identity_token(bao),
+            "NOMAD_JWT": identity_token(bao),
             "PATH": f"{browser.parent}:{os.path.dirname(sys.executable)}:$PATH",
         }
         whole = folder / "provider.env.new"

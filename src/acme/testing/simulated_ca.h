@@ -80,6 +80,8 @@ struct SimulatedCa {
     /// order again.
     bool lists_orders{true};
     bool suggests_windows{true};
+    /// False behaves like ZeroSSL after a failed challenge, which stays pending.
+    bool ends_validation{true};
     Duration life{hours(90 * 24)};
     std::set<std::string> refused_names{};
     /// Renewal window overrides by certificate.
@@ -209,7 +211,8 @@ private:
         Placed& order = orders[number];
         if (order.status == "processing" && now >= order.done_at) {
             order.status = "valid";
-        } else if (order.status == "pending" && !order.kind.empty() && now >= order.done_at) {
+        } else if (order.status == "pending" && !order.kind.empty() && now >= order.done_at &&
+                   ends_validation) {
             const std::string expected =
                 fmt::format("token{}.{}", number, thumbprint_of(web_key({key, key})));
             order.status = validate(order.name, order.kind, expected) ? "ready" : "invalid";

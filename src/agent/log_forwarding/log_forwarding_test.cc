@@ -113,7 +113,7 @@ TEST(LogAnswers, AreSortedAsTheirSendersDocumentThem) {
         {401, Outcome::Away, Outcome::Away},
         {403, Outcome::Away, Outcome::Away},
         {404, Outcome::Away, Outcome::Refused},
-        {408, Outcome::Away, Outcome::Refused},
+        {408, Outcome::Away, Outcome::Away},
         {413, Outcome::Refused, Outcome::Refused},
         {415, Outcome::Away, Outcome::Refused},
         {422, Outcome::Refused, Outcome::Refused},

@@ -331,6 +331,13 @@ Result<void> push_to_relay(
                 std::filesystem::path(log).parent_path().parent_path().string()
             );
         }
+        if (end_of_log(log, 1).contains("HTTP response to HTTPS client")) {
+            return failure(
+                "{} refuses plain HTTP to this command's temporary registry: add \"127.0.0.0/8\" "
+                "to insecure-registries in /etc/docker/daemon.json, and reload Docker",
+                builder.name
+            );
+        }
         return failure(
             "{} could not push the image to this command's temporary registry, which it must reach "
             "at 127.0.0.1: {}",

@@ -16,7 +16,8 @@ struct Advice {
 /// The first match wins.
 constexpr Advice kAdvice[] = {
     {"HTTP response to HTTPS client",
-     "the registry uses plain HTTP: add it to the engine's insecure registries"},
+     "the registry uses plain HTTP: add it to the engine's insecure registries, and also "
+     "127.0.0.0/8, which deployed images need"},
     {"certificate signed by unknown authority",
      "install the registry's CA certificate for the engine (docker: /etc/docker/certs.d)"},
     {"pull access denied",

@@ -10,6 +10,7 @@ ResponseClass classify_otlp_http(std::int64_t status) {
     switch (status) {
         case 429:
             return ResponseClass::RateLimited;
+        case 408:
         case 502:
         case 503:
         case 504:

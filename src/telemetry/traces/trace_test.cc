@@ -122,6 +122,7 @@ TEST(OtlpAnswer, FourStatusesMayBeTriedAgain) {
         const ResponseClass wanted =
             status >= 200 && status < 300                     ? ResponseClass::Done
             : status == 429                                   ? ResponseClass::RateLimited
+            : status == 408                                   ? ResponseClass::Away
             : status == 502 || status == 503 || status == 504 ? ResponseClass::Away
             : status == 401 || status == 403 || status == 407 ? ResponseClass::Refused
                                                               : ResponseClass::BadRequest;
