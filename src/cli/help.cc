@@ -75,11 +75,14 @@ constexpr auto kFlagSections = std::to_array<FlagSection>({
     {"job submit",
      "Many inputs",
      "each=pattern each-line=file each-row=file each-value=value comments=skip|run "
-     "max-parallel max-failures retries"
-    },
+     "max-parallel max-failures retries"},
     {"job submit", "Limits of each item", "cpus=number memory=size time gpus disk=size"},
-    {"job submit", "Results", "wait stdout=file stderr=file collect=pattern to=directory allow-background"},
-    {"job submit", "Earlier jobs", "after=job after-any=job inputs-complete attach=job resume=job reread touched=run|keep"},
+    {"job submit",
+     "Results",
+     "wait stdout=file stderr=file collect=pattern to=directory allow-background"},
+    {"job submit",
+     "Earlier jobs",
+     "after=job after-any=job inputs-complete attach=job resume=job reread touched=run|keep"},
     {"deploy",
      "The application, for a generated job file",
      "host=host name=name port health=path schedule=cron command=command release=command "

@@ -57,7 +57,8 @@ def test_a_start_runs_the_released_image_or_fails_and_a_purge_frees_it(world, tm
     data = os.urandom(1 << 20) * 120
     once = [*server.before, BINARY, "job", "run-once", "shop", "busybox"]
     assert hashlib.sha256(subprocess.check_output([*once, "cat"], input=data, env=server.environment, timeout=5 * DEADLINE)).digest() == hashlib.sha256(data).digest()
-    short = subprocess.run([*once, "sh", "-c", "printf 'a\\351b'; printf '\\377' >&2; exit 3"], env=server.environment, capture_output=True, timeout=DEADLINE, check=False)
+    short = subprocess.run([*once, "sh", "-c", "printf 'a\\351b'; printf '\\377' >&2; exit 3"],
+                           env=server.environment, capture_output=True, timeout=DEADLINE, check=False)
     assert (short.returncode, short.stdout, short.stderr[-1:]) == (3, b"a\351b", b"\377")
 
     stop()

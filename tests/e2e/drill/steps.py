@@ -406,7 +406,7 @@ def lose_all_servers(drill):
     # A restore does not stop the old servers, as documented.
     drill.never_returning += lost
     new, restore = drill.room.computer(True), ("install", "-restore", "s3.hcl", "-key", "../recovery.key")
-    drill.must(*restore, on=new)
+    assert "start the agent" in drill.run(*restore, on=new).stdout
     drill.members = [*lost, new.start()]
     drill.must(*restore, on=new)
     drill.visit(new)

@@ -126,7 +126,7 @@ ELSEWHERE = {
     "job submit -here": "tests/e2e/manual/test_manual_batch.py",
     "submit -here": "tests/e2e/manual/test_manual_batch.py",
     **dict.fromkeys(("logs -f", "logs -f web", "exec web sh", "restart web", "down -volumes"), "tests/e2e/commands/test_short_commands.py"),
-    **dict.fromkeys(("deploy -compose", "job run-once -i"), "tests/e2e/deploy/test_released_projects.py"),
+    "deploy -compose": "tests/e2e/deploy/test_released_projects.py",
     "deploy -preview -ttl 0": "tests/e2e/deploy/test_environments.py",
     "job runs -usage": "tests/e2e/submitters/test_who_does_what.py",
     "queue jobs -running": "tests/e2e/submitters/test_who_does_what.py",

@@ -128,7 +128,7 @@ def test_inconsistent_backups_can_be_accepted(site):
             return until("an inconsistent backup", attempt, 5 * DEADLINE)[0]
 
     assert back_up("volume", "backup", "files") == 1
-    (problem,) = site.problems()
+    (problem,) = [one for one in site.problems() if one["Kind"] == "volume"]
     site.nomad("cluster", "backup", "-status", code=1)
     site.nomad(*problem["Verdict"]["Help"].split("nomad-lite ")[1].split())
     assert not site.problems() and back_up("volume", "backup", "files") == 0

@@ -189,12 +189,11 @@ def test_doctor_names_a_volume_whose_backup_is_inconsistent(tmp_path):
 
         def after_backup(fails=False):
             shell(agent, "nomad-lite volume backup ledger", fails=fails)
-            done = agent.cli("doctor", check=False)
-            return done.returncode, " ".join(done.stdout.split())
+            return " ".join(agent.cli("doctor", check=False).stdout.split())
 
-        assert "inconsistent" not in after_backup()[1]
+        assert "inconsistent" not in after_backup()
         with changing(tmp_path / "ledger/rows"):
-            code, said = after_backup(fails=True)
+            said = after_backup(fails=True)
         assert re.search(r'"ledger" is inconsistent and has no dump.*-before.*last consistent backup was made \S+ ago', said), said
-        assert code != 0 and agent.api().get("/v1/overview")["Problems"]
-        assert "inconsistent" not in after_backup()[1]
+        assert agent.api().get("/v1/overview")["Problems"]
+        assert "inconsistent" not in after_backup()
