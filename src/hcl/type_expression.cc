@@ -78,9 +78,8 @@ struct TypeReader {
         }
         if (e.operands.size() != 1) {
             return refuse(
-                e.operands.empty()
-                    ? inside
-                    : between(e.operands[1]->range, e.operands.back()->range),
+                e.operands.empty() ? inside
+                                   : between(e.operands[1]->range, e.operands.back()->range),
                 lacking(e.name, needs)
             );
         }
@@ -110,7 +109,7 @@ struct TypeReader {
         return Type::tuple(std::move(elements));
     }
 
-    /// `optional(T)` is T to a constraint: what converts to it must have the attribute all the same.
+    /// `optional(T)` is T. A job's variables fill in the attribute before they convert a value.
     Type attribute(const Expr& e) {
         if (e.kind != ExprKind::Call || e.name != "optional") {
             return read(e);
@@ -121,13 +120,12 @@ struct TypeReader {
                 inside, "Optional attribute modifier requires the attribute type as its argument."
             );
         }
-        if (use == TypeUse::Exact) {
+        if (use == TypeUse::Exact && e.operands.size() > 2) {
             return refuse(
-                name_of(e),
-                "Optional attribute modifier is only for type constraints, not for exact types."
+                inside, "Optional attribute modifier expects a type and a default value."
             );
         }
-        if (e.operands.size() > 1) {
+        if (use == TypeUse::Constraint && e.operands.size() > 1) {
             return refuse(
                 inside, "Optional attribute modifier expects only one argument: the attribute type."
             );

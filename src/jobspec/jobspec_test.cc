@@ -115,6 +115,30 @@ TEST(Jobspec, VariablesMustHaveValuesOfTheirType) {
     );
 }
 
+TEST(Jobspec, OptionalAttributesGetTheirDefaults) {
+    ParseInput input;
+    input.source = R"(
+variable "v" {
+  type = map(list(object({
+    name   = string
+    note   = optional(string)
+    limits = optional(object({ cpu = optional(number, 7) }), {})
+  })))
+  default = { a = [{ name = "x" }, { name = "y", limits = { cpu = 1 } }] }
+}
+job "a" {
+  meta { v = jsonencode(var.v.a) }
+})";
+    EXPECT_EQ(
+        parse(input)->job.meta.at("v"),
+        R"([{"limits":{"cpu":7},"name":"x","note":null},{"limits":{"cpu":1},"name":"y","note":null}])"
+    );
+    input.variable_flags = {{"v", R"({ a = [{ name = "z", note = "n", limits = null }] })"}};
+    EXPECT_EQ(parse(input)->job.meta.at("v"), R"([{"limits":{"cpu":7},"name":"z","note":"n"}])");
+    input.variable_flags = {{"v", R"({ a = [{ note = "n" }] })"}};
+    EXPECT_FALSE(parse(input));
+}
+
 TEST(Jobspec, LocalsReferToEachOtherButNotInACircle) {
     EXPECT_EQ(
         read("locals {\n b = local.a + 1\n a = 2\n}\njob \"j\" {\n priority = local.b\n}\n")

@@ -16,6 +16,7 @@ public:
     std::string_view name() const override { return "secrets"; }
 
     HookResult prestart(TaskHookContext& c) override {
+        secrets_.expand_plugin_env(c.env);
         // Wait even if they arrive immediately, so that the environment is rebuilt with them.
         c.wait = !secrets_.ready();
         if (c.wait) {
@@ -29,7 +30,7 @@ public:
     void stop(RunnerContext& c) override { secrets_.end(c); }
 
     bool on_files(RunnerContext& c, const env::FileDone& done) override {
-        return follow_if(c, secrets_.on_files(done));
+        return follow_if(c, secrets_.on_files(c, done));
     }
     bool on_watch(RunnerContext& c, const protocol::WatchUpdate& update) override {
         return follow_if(c, secrets_.on_watch(c, update));

@@ -1,6 +1,7 @@
 #include "client/templates/secret_runner.h"
 
 #include "base/codec.h"
+#include "client/environment/task_env.h"
 
 #include <algorithm>
 #include <utility>
@@ -26,6 +27,45 @@ SecretRunner::SecretRunner(std::shared_ptr<const model::Allocation> alloc, const
     }
 }
 
+void SecretRunner::expand_plugin_env(const TaskEnv& env) {
+    if (std::exchange(is_env_expanded_, true)) {
+        return;
+    }
+    for (Item& item : items_) {
+        for (auto& [name, value] : item.env) {
+            value = env.expand(value);
+        }
+    }
+}
+
+void SecretRunner::ask_plugin(RunnerContext& c, Item& item) {
+    // As in Nomad, it may use the secrets of the built-in providers, and of earlier plugins.
+    const bool uses_secrets = std::ranges::any_of(item.env, [](const auto& entry) {
+        return entry.second.contains("${secret.");
+    });
+    const bool waits = uses_secrets && std::ranges::any_of(items_, [&](const Item& other) {
+                           return !other.known && (&other < &item || other.provider == "nomad" ||
+                                                   other.provider == "vault");
+                       });
+    if (waits || !is_env_expanded_) {
+        return;
+    }
+    const Lookup secret = [this](std::string_view name) -> std::optional<std::string> {
+        const auto found = values_.find(name);
+        return found == values_.end() ? std::nullopt : std::optional(found->second);
+    };
+    StringMap variables = item.env;
+    for (auto& [name, value] : variables) {
+        value = interpolate(std::string_view(value), secret, Unknown::Keep).value_or(value);
+    }
+    variables["NOMAD_JOB_ID"] = alloc_->job_id;
+    variables["NOMAD_NAMESPACE"] = alloc_->namespace_;
+    item.asked = c.tickets.issue(alloc_->id);
+    c.out.files.push_back(
+        {*item.asked, env::FetchSecret{alloc_->id, task_, item.provider, item.path, variables}}
+    );
+}
+
 void SecretRunner::begin(RunnerContext& c, bool again) {
     for (Item& item : items_) {
         item.known = item.known && !again;
@@ -37,11 +77,6 @@ void SecretRunner::begin(RunnerContext& c, bool again) {
             continue;
         }
         if (item.provider != "nomad") {
-            item.asked = c.tickets.issue(alloc_->id);
-            c.out.files.push_back(
-                {*item.asked,
-                 env::FetchSecret{alloc_->id, task_, item.provider, item.path, item.env}}
-            );
             continue;
         }
         protocol::WatchRequest request;
@@ -51,6 +86,12 @@ void SecretRunner::begin(RunnerContext& c, bool again) {
         request.alloc_id = alloc_->id;
         request.task = task_;
         item.watch = c.watches.open(std::move(request));
+    }
+    for (Item& item : items_) {
+        const bool is_plugin = item.provider != "nomad" && item.provider != "vault";
+        if (is_plugin && !item.known && !item.asked && error_.empty()) {
+            ask_plugin(c, item);
+        }
     }
 }
 
@@ -71,10 +112,11 @@ bool SecretRunner::on_watch(RunnerContext& c, const protocol::WatchUpdate& updat
     for (const auto& [key, value] : answer->variable.items) {
         values_.insert_or_assign(fmt::format("secret.{}.{}", at->name, key), value);
     }
+    begin(c, false);
     return true;
 }
 
-bool SecretRunner::on_files(const env::FileDone& done) {
+bool SecretRunner::on_files(RunnerContext& c, const env::FileDone& done) {
     const auto at = std::ranges::find(items_, std::optional(done.ticket), &Item::asked);
     if (at == items_.end()) {
         return false;
@@ -90,6 +132,7 @@ bool SecretRunner::on_files(const env::FileDone& done) {
     for (const auto& [key, value] : answer->items) {
         values_.insert_or_assign(fmt::format("secret.{}.{}", at->name, key), value);
     }
+    begin(c, false);
     return true;
 }
 
@@ -163,6 +206,8 @@ void SecretRunner::end(RunnerContext& c) {
         if (item.watch != 0) {
             c.watches.close(std::exchange(item.watch, 0));
         }
+        // A late answer must not ask for the others again.
+        item.asked.reset();
     }
     values_.clear();
 }
@@ -170,7 +215,6 @@ void SecretRunner::end(RunnerContext& c) {
 void SecretRunner::forget(RunnerContext& c) {
     end(c);
     for (Item& item : items_) {
-        item.asked.reset();
         item.known = false;
     }
     error_.clear();

@@ -18,10 +18,14 @@
 
 namespace nl::client {
 
+class TaskEnv;
+
 class SecretRunner {
 public:
     SecretRunner(std::shared_ptr<const model::Allocation> alloc, const model::Task& task);
 
+    /// Interpolates the `env` of plugins, apart from other secrets. No plugin runs before this.
+    void expand_plugin_env(const TaskEnv& env);
     /// Asks for what is not known. `again`: for all of it, since the task starts anew.
     void begin(RunnerContext& c, bool again);
     /// What it may ask Vault with.
@@ -35,7 +39,7 @@ public:
     /// True if the watch was its own.
     bool on_watch(RunnerContext& c, const protocol::WatchUpdate& update);
     /// True if the call was its own.
-    bool on_files(const env::FileDone& done);
+    bool on_files(RunnerContext& c, const env::FileDone& done);
     void end(RunnerContext& c);
     /// As before the first begin(), but for the Vault token: answers under way are not its own.
     void forget(RunnerContext& c);
@@ -59,9 +63,12 @@ private:
         std::optional<Ticket> asked;
         bool known{};
     };
+    void ask_plugin(RunnerContext& c, Item& item);
+
     std::shared_ptr<const model::Allocation> alloc_;
     std::string task_;
     std::vector<Item> items_;
+    bool is_env_expanded_{};
     StringMap values_;
     std::string error_;
     /// While it reads from Vault.

@@ -96,18 +96,19 @@ void Variables::declare_variable(const BodyBlock& block) {
             }
         } else if (a.name == "type") {
             if (a.expression() != nullptr) {
-                variable.type =
-                    type_of_expression(*a.expression(), diagnostics_, hcl::TypeUse::Exact);
+                // The file owns this expression, and outlives the variables.
+                variable.written_type = {std::shared_ptr<void>(), a.expression()};
             } else {
                 // In JSON the type is text.
                 const auto text = a.evaluate(context_, diagnostics_);
-                const auto e =
+                variable.written_type =
                     text.is_usable() && text.kind() == Kind::String
                         ? hcl::parse_expression(text.as_string(), a.value_range.file, diagnostics_)
                         : nullptr;
-                if (e != nullptr) {
-                    variable.type = type_of_expression(*e, diagnostics_, hcl::TypeUse::Exact);
-                }
+            }
+            if (const auto type = variable.written_type) {
+                variable.type = type_of_expression(*type, diagnostics_, hcl::TypeUse::Exact);
+                variable.written_type = variable.type->has_dynamic() ? nullptr : type;
             }
         } else {
             const std::vector<std::string_view> known{"default", "type", "description"};
@@ -120,7 +121,8 @@ void Variables::declare_variable(const BodyBlock& block) {
         }
     }
     if (given != nullptr) {
-        const Value value = given->constant(context_, diagnostics_);
+        const Value value =
+            with_defaults(variable.written_type.get(), given->constant(context_, diagnostics_));
         auto converted = convert(value, variable.type.value_or(hcl::Type{}));
         if (converted) {
             variable.value = std::move(*converted);
@@ -231,7 +233,50 @@ void Variables::add_rule(Variable& variable, const BodyBlock& block) {
     variable.rules.push_back(std::move(rule));
 }
 
+// NOLINTNEXTLINE(misc-no-recursion): the parser bounds the depth of the type
+Value Variables::with_defaults(const hcl::Expr* type, const Value& value) {
+    if (type == nullptr || type->kind != hcl::ExprKind::Call || !value.is_usable()) {
+        return value;
+    }
+    const hcl::Expr& argument = *type->operands.at(0);
+    if (value.is_sequence() && type->name != "object" && type->name != "map") {
+        Value::Items items = value.items();
+        for (std::size_t i = 0; i < items.size(); ++i) {
+            const hcl::Expr* element = type->name != "tuple"          ? &argument
+                                       : i < argument.operands.size() ? argument.operands[i].get()
+                                                                      : nullptr;
+            items[i] = with_defaults(element, items[i]);
+        }
+        return Value::tuple(std::move(items));
+    }
+    if (!value.is_mapping() || (type->name != "object" && type->name != "map")) {
+        return value;
+    }
+    Value::Attributes attributes = value.attributes();
+    if (type->name == "map") {
+        for (auto& [name, element] : attributes) {
+            element = with_defaults(&argument, element);
+        }
+        return Value::object(std::move(attributes));
+    }
+    for (const hcl::ObjectItem& item : argument.items) {
+        const hcl::Expr* written = item.value.get();
+        if (item.bare_key && written->kind == hcl::ExprKind::Call && written->name == "optional") {
+            Value& given = attributes[item.key->name];
+            if (given.is_null() && written->operands.size() == 2) {
+                given = hcl::evaluate(*written->operands[1], context_, diagnostics_);
+            }
+            written = written->operands.at(0).get();
+        }
+        if (const auto given = attributes.find(item.key->name); given != attributes.end()) {
+            given->second = with_defaults(written, given->second);
+        }
+    }
+    return Value::object(std::move(attributes));
+}
+
 void Variables::set(Variable& variable, Value value, std::string origin, const Range& range) {
+    value = with_defaults(variable.written_type.get(), value);
     auto converted = convert(value, variable.type.value_or(hcl::Type{}));
     if (!converted) {
         diagnostics_.error(

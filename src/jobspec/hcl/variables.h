@@ -46,6 +46,8 @@ private:
         std::string name;
         hcl::Range range;
         std::optional<hcl::Type> type;
+        /// A valid type as it is written, which has the defaults of optional attributes.
+        std::shared_ptr<const hcl::Expr> written_type;
         std::optional<hcl::Value> value;
         /// Where the value came from, in words and, if it is in the job file, in place.
         std::string origin{"default"};
@@ -55,6 +57,7 @@ private:
 
     void declare_variable(const hcl::BodyBlock& block);
     void add_rule(Variable& variable, const hcl::BodyBlock& block);
+    hcl::Value with_defaults(const hcl::Expr* type, const hcl::Value& value);
     Variable* find(std::string_view name);
     void set(Variable& variable, hcl::Value value, std::string origin, const hcl::Range& range);
     Result<void> take_text(

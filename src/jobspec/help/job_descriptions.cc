@@ -10,7 +10,7 @@ std::string_view job_descriptions() {
       default = "1.0"
     }
 default = required: the value if none is given
-type = that of the default: `string`, `number`, `bool`, `list(T)`, `set(T)`, `map(T)`, `object({...})` or `tuple([...])`
+type = that of the default: `string`, `number`, `bool`, `list(T)`, `set(T)`, `map(T)`, `tuple([...])` or `object({...})`, whose attributes may be `optional(T, DEFAULT)`
 description: documentation for the variable
 validation: a block with a `condition` and its `error_message`
 ! The value is stored with the job, so anyone who can read the job can see it. Store secrets in cluster variables, and read them with a `template`.

@@ -182,7 +182,7 @@ file = required: the file name, relative to `local/`
 provider = required: `nomad` (a variable), `vault`, or a plugin of the node
 path = required: the secret's path
 config: options of `nomad` and `vault`, such as `namespace`
-env: environment variables of a plugin
+env: environment variables of a plugin, which may use earlier secrets
 ! A running task does not see changes to the secret. Use a `template` to follow changes.
 
 # vault guides/vault.md

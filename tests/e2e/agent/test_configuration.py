@@ -33,7 +33,7 @@ if [ "$1" = fingerprint ]; then
 elif [ "$2" = none ]; then
   echo '{"error": "there is nothing"}'
 else
-  echo "{\\"result\\": {\\"path\\": \\"$2\\", \\"mood\\": \\"$MOOD\\"}}"
+  echo "{\\"result\\": {\\"path\\": \\"$2\\", \\"mood\\": \\"$MOOD $NOMAD_JOB_ID\\"}}"
 fi
 """
 
@@ -152,12 +152,13 @@ def test_secrets_of_a_plugin_and_files_of_the_node(world):
     node = api.wait("the plugin", "/v1/nodes?os=true", lambda n: n)[0]["ID"]
     api.wait("the plugin", f"/v1/node/{node}", lambda n: n["Attributes"].get("plugins.secrets.moods.version") == "1.2.3")
     secret = {"Name": "s", "Provider": "moods", "Path": "some/path", "Env": {"MOOD": "good"}}
+    later = {"Name": "t", "Provider": "moods", "Path": "other", "Env": {"MOOD": "${secret.s.mood} ${NOMAD_TASK_NAME}"}}
     api.put("/v1/jobs", job(
-        "moody", 'echo "$WHERE $HOW"; cat local/copy; exec sleep 1000', Secrets=[secret], Env={"WHERE": "${secret.s.path}", "HOW": "${secret.s.mood}"},
+        "moody", 'echo "$WHERE $HOW"; cat local/copy; exec sleep 1000', Secrets=[secret, later], Env={"WHERE": "${secret.s.path}", "HOW": "${secret.t.mood}"},
         Templates=[{"SourcePath": "/etc/hostname", "DestPath": "local/copy"}]))
     alloc = api.wait_allocs("moody", lambda a: a and a[0]["ClientStatus"] == "running" and a[0])
     with open("/etc/hostname", encoding="utf-8") as f:
-        wanted = "some/path good\n" + f.read()
+        wanted = "some/path good moody t moody\n" + f.read()
     until("its words", lambda: api.logs(alloc["ID"], "t") == wanted)
     api.delete("/v1/job/moody?purge=true")
     secret["Path"] = "none"
