@@ -66,6 +66,8 @@ inline constexpr std::uint64_t kArrayRepairsLevel = 13;
 inline constexpr std::uint64_t kStaticClaimsLevel = 15;
 /// Pruning keeps the last release that worked, however often the job was scaled since.
 inline constexpr std::uint64_t kKeptReleaseLevel = 15;
+/// New inputs at the end of a running array amend its version.
+inline constexpr std::uint64_t kAddedInputsLevel = 15;
 
 inline std::uint64_t feature_level(const Tables& tables) {
     const ClusterMeta* meta = tables.cluster_meta.find<Only<ClusterMeta>>(TextKey{});

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "model/runs/steps.h"
 #include "model/runs/submission.h"
+#include "model/runs/submit_marks.h"
 #include "model/runs/submitted.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
@@ -14,6 +15,8 @@
 #include "state/tables.h"
 
 #include <algorithm>
+#include <set>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -25,6 +28,33 @@ model::Job with_counts_of(const model::Job& known, model::Job fresh) {
         fresh.task_groups[i].count = known.task_groups[i].count;
     }
     return fresh;
+}
+
+/// An input that an earlier version has run needs a new run, which alone can keep that result.
+bool appends_new_inputs(const Tables& tables, const model::Job& known, const model::Job& fresh) {
+    const model::TaskGroup& before = known.task_groups.front();
+    const model::TaskGroup& after = fresh.task_groups.front();
+    const Value::List* old = before.each.as_list();
+    const Value::List* now = after.each.as_list();
+    const auto rerun_mark = [](const model::Job& job) {
+        const auto found = job.meta.find(model::kRerunMeta);
+        return found == job.meta.end() ? "" : found->second;
+    };
+    if (feature_level(tables) < kAddedInputsLevel || old == nullptr || now == nullptr ||
+        now->size() <= old->size() || after.count != std::ssize(*now) ||
+        !std::ranges::equal(*old, std::span(*now).first(old->size())) ||
+        work_hash(known, before) != work_hash(fresh, after) ||
+        rerun_mark(known) != rerun_mark(fresh)) {
+        return false;
+    }
+    std::set<std::string> added;
+    for (std::size_t index = old->size(); index < now->size(); ++index) {
+        added.insert(input_text(now, static_cast<std::uint32_t>(index)));
+    }
+    return std::ranges::none_of(
+        item_records(tables, known.namespace_, known.id),
+        [&](const auto& record) { return added.contains(record.input); }
+    );
 }
 
 }  // namespace
@@ -118,6 +148,13 @@ bool only_changes_limits(const Tables& tables, const model::Job& known, const mo
     group.max_run_duration = before.max_run_duration;
     group.reschedule_policy = before.reschedule_policy;
     group.max_parallel = before.max_parallel;
+    if (appends_new_inputs(tables, known, fresh)) {
+        group.each = before.each;
+        group.count = before.count;
+        // These name the source of the inputs, and the upload that has them.
+        rest.meta = known.meta;
+        group.tasks.front().artifacts = before.tasks.front().artifacts;
+    }
     rest.meta.erase(model::kMaxFailuresMeta);
     if (const auto limit = known.meta.find(model::kMaxFailuresMeta); limit != known.meta.end()) {
         rest.meta.insert(*limit);

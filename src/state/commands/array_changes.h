@@ -33,7 +33,8 @@ bool has_items_to_resume(
 bool has_same_item_limits(const model::TaskGroup& one, const model::TaskGroup& other);
 
 /// Returns true if `known` is a submitted array whose items have not all ended, and `fresh` differs
-/// only in its limits. Resuming it then amends its version. It is false below kArrayRepairsLevel.
+/// only in its limits, or in further inputs. Resuming it then amends its version. It is false below
+/// kArrayRepairsLevel.
 bool only_changes_limits(const Tables& tables, const model::Job& known, const model::Job& fresh);
 
 /// Completes such an amendment of `known`, which has already been replaced by `amended`.

@@ -264,6 +264,7 @@ void resize_steps(Applying& a, const Job& known, const Job& amended, const model
         if (row != nullptr && group.count != known.task_groups[i].count) {
             model::RunStep step = *row;
             step.count = group.count;
+            step.items = step.items.is_null() ? step.items : group.each;
             std::erase_if(step.reused, [&](const auto& item) { return item.index >= group.count; });
             std::erase_if(step.cancelled, [&](std::uint32_t index) {
                 return index >= group.count;

@@ -138,6 +138,24 @@ def test_no_input_overwrites_the_file_that_a_script_named_after_the_index_of_ano
         assert set(inputs) <= {file.read_text().strip() for file in project.path.glob("*.txt")}
 
 
+@pytest.mark.parametrize("first", ["slow\n", "slow\nb\n"])
+def test_new_inputs_start_while_an_item_runs(project, first):
+    def states():
+        return {one["Input"]: one["State"] for one in json.loads(project.cli("job", "items", "-json", project.job).stdout)}
+
+    write(project.path, {"list": first})
+    line = "test {} != slow || until test -e go; do sleep 0.05; done; echo {} >> done"
+    project.job = project.submit("-here", "-cpus", "0.1", "-max-parallel", "2", "-each-line", "list", line).stdout.strip()
+    until("the slow item", lambda: states()["slow"] == "running")
+    write(project.path, {"list": "a\n" + first + "c\n"})
+    assert "pauses" not in project.submit("-reread", "-resume", project.job).stderr
+    others = sorted({"a", "c", *first.split()} - {"slow"})
+    until("the new items", lambda: states() == {"slow": "running"} | dict.fromkeys(others, "succeeded"))
+    write(project.path, {"go": ""})
+    project.cli("job", "wait", project.job)
+    assert project.take_done() == [*others, "slow"]
+
+
 def test_an_upload_is_sent_again_and_keeps_its_successes(project):
     write(project.path, {"work/data/b": "b\n", "work/data/c": "c\n"})
     line = "mkdir out; { cat {}; echo $NOMAD_ALLOC_ID; } > out/$(basename {})"
