@@ -56,7 +56,7 @@ class Web(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
         if KIND == "loki":
-            keep(text.encode() for stream in json.loads(body)["streams"] for _, text in stream["values"])
+            keep(text.encode() for stream in json.loads(body)["streams"] for _, text, *_ in stream["values"])
         else:
             # resource_logs, scope_logs, log_records, body, string_value
             keep(inside(body, 1, 2, 2, 5, 1))

@@ -215,11 +215,14 @@ Bytes journal_entry(const SourcedLine& line, const LogOrigin& origin) {
     return out;
 }
 
-Bytes loki_request(std::span<const SourcedLine> lines, const LogOrigin& origin) {
+Bytes loki_request(std::span<const SourcedLine> lines, const LogOrigin& origin, bool has_metadata) {
     std::string out = "{\"streams\":[";
     for_each_source(lines, [&](const LogSource& source, std::span<const SourcedLine* const> own) {
         out += out.back() == '[' ? "{\"stream\":{" : ",{\"stream\":{";
         for (const auto& [name, value] : labels_of(source, origin)) {
+            if (has_metadata && name == "allocation") {
+                continue;
+            }
             out += out.back() == '{' ? "" : ",";
             wire::append_json_string(out, name);
             out += ':';
@@ -230,6 +233,9 @@ Bytes loki_request(std::span<const SourcedLine> lines, const LogOrigin& origin) 
             out += out.back() == '[' ? "[\"" : ",[\"";
             fmt::format_to(std::back_inserter(out), "{}\",", line->time.unix_ns);
             wire::append_json_string(out, line->text);
+            if (has_metadata) {
+                fmt::format_to(std::back_inserter(out), R"(,{{"allocation":"{}"}})", source.alloc);
+            }
             out += ']';
         }
         out += "]}";

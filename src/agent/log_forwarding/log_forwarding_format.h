@@ -43,7 +43,8 @@ Bytes syslog_message(const SourcedLine& line, const LogOrigin& origin, int facil
 /// the tag, and no labels.
 Bytes local_syslog_message(const SourcedLine& line, int facility);
 Bytes journal_entry(const SourcedLine& line, const LogOrigin& origin);
-Bytes loki_request(std::span<const SourcedLine> lines, const LogOrigin& origin);
+/// Loki limits the number of streams, so the allocation is structured metadata if it takes that.
+Bytes loki_request(std::span<const SourcedLine> lines, const LogOrigin& origin, bool has_metadata);
 Bytes otlp_request(std::span<const SourcedLine> lines, const LogOrigin& origin);
 
 }  // namespace nl::agent

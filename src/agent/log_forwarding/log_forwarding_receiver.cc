@@ -48,6 +48,7 @@ public:
     HttpReceiver(const LogReceiverSettings& settings, LogOrigin origin)
         : settings_(settings), origin_(std::move(origin)) {}
 
+    // NOLINTNEXTLINE(misc-no-recursion): it repeats itself once
     LogDelivery send(std::span<const SourcedLine> lines) override {
         const auto away = [](std::string why) {
             return LogDelivery{.outcome = LogDelivery::Outcome::Away, .why = std::move(why)};
@@ -71,7 +72,8 @@ public:
             .method = "POST",
             .target = settings_.path,
             .headers = {{"content-type", loki ? "application/json" : "application/x-protobuf"}},
-            .body = loki ? loki_request(lines, origin_) : otlp_request(lines, origin_),
+            .body = loki ? loki_request(lines, origin_, takes_metadata_.value_or(true))
+                         : otlp_request(lines, origin_),
             .timeout = settings_.timeout
         };
         for (const auto& [name, value] : settings_.headers) {
@@ -85,10 +87,21 @@ public:
             client_.reset();
             return away(response.error().message);
         }
+        // Older receivers reject structured metadata, each in its own words.
+        if (loki && !takes_metadata_ && response->status == 400) {
+            takes_metadata_ = false;
+            return send(lines);
+        }
+        if (!takes_metadata_ && response->status < 300) {
+            takes_metadata_ = true;
+        }
         return parse_log_response(settings_.type, *response, lines.size(), io::wall_now());
     }
 
 private:
+    /// Unknown until the first request that is accepted or rejected.
+    std::optional<bool> takes_metadata_;
+
     Result<void> add_headers_of_file(std::vector<request::NameValue>& out) const {
         if (settings_.headers_file.empty()) {
             return {};

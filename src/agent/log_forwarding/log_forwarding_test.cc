@@ -150,7 +150,7 @@ TEST_F(LogFormats, LokiGetsOneStreamForEachSource) {
     std::vector<SourcedLine> lines{line("one \xff")};
     lines.push_back(lines[0]);
     lines[1].text = "two";
-    const Bytes body = loki_request(lines, origin_);
+    const Bytes body = loki_request(lines, origin_, false);
     EXPECT_THAT(body, HasSubstr(R"("job":"we\"b]")"));
     EXPECT_THAT(
         body,

@@ -88,7 +88,7 @@ class Web:
         return out
 
     def lines(self, kind="stdout"):
-        return [text for labels, values in self.streams().items() if ("stream", kind) in labels for _, text in values]
+        return [text for labels, values in self.streams().items() if ("stream", kind) in labels for _, text, *_ in values]
 
 
 def message(data):
@@ -168,12 +168,12 @@ def test_every_kind_of_receiver_gets_each_line_with_its_labels():
         assert loki.lines() == whole
         assert loki.lines("stderr") == ["oops"]
         labels = dict(next(iter(loki.streams())))
-        assert ALLOC.fullmatch(labels.pop("allocation"))
+        assert all(ALLOC.fullmatch(metadata["allocation"]) for values in loki.streams().values() for _, _, metadata in values)
         assert labels.pop("stream") in ("stdout", "stderr")
         assert labels == {"namespace": "default", "job": "many", "group": "grp", "task": "main", "node": "node1", "place": "here"}
         assert loki.headers[0]["X-Scope-OrgID"] == "tenant"
         for values in loki.streams().values():
-            times = [int(time) for time, _ in values]
+            times = [int(time) for time, *_ in values]
             assert times == sorted(set(times)), "the same text at the same time would be one line for Loki"
 
         until("the collector to have all", lambda: any(text == "end" for _, text in otlp_lines(otlp.bodies)))
@@ -250,6 +250,15 @@ def test_nothing_is_lost_while_the_receiver_is_away_and_the_agent_is_killed():
         # Only lines that were in flight when the agent was killed may be duplicated.
         assert len(found) <= count + 60_000
         assert metric(agent.api(), "nomad.client.logs.dropped_bytes", "away") == 0
+
+
+def test_a_loki_without_structured_metadata_gets_the_label():
+    with Cluster() as cluster, Web(lambda body: 400 if b',{"allocation"' in body else None) as loki:
+        loki.serve()
+        agent = cluster.ready(client=forwards(("old", f'      type = "loki"\n      address = "{loki.address}"\n')))
+        agent.api().put("/v1/jobs", job("one", "echo kept"))
+        until("the line", lambda: loki.lines() == ["kept"])
+        assert ALLOC.fullmatch(dict(next(iter(loki.streams())))["allocation"])
 
 
 def test_more_than_the_bound_is_dropped_and_told():
