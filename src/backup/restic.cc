@@ -419,6 +419,7 @@ Result<Restic::ProcessResult> Restic::run_once(
     ProcessResult out;
     Result<void> wanted;
     int grace = kResticGracePolls;
+    std::size_t errors_seen = 0;
     while (process.pipes[0].fd >= 0 || process.pipes[1].fd >= 0) {
         const int ready = ::poll(process.pipes.data(), process.pipes.size(), kResticPollMs);
         if (ready > 0) {
@@ -432,6 +433,16 @@ Result<Restic::ProcessResult> Restic::run_once(
         }
         if (wanted) {
             wanted = options_.check_can_continue();
+            // From 0.17 on, restic retries for 15 minutes. The wait for the store is shorter.
+            const std::size_t from = std::exchange(errors_seen, out.errors.rfind('\n') + 1);
+            if (wanted && options_.await_store &&
+                is_restic_retrying(std::string_view(out.errors).substr(std::min(from, errors_seen))
+                )) {
+                const Result<bool> waited = options_.await_store();
+                if (!waited && waited.error().code == ErrorCode::Unavailable) {
+                    wanted = std::unexpected(waited.error());
+                }
+            }
             if (!wanted) {
                 ::kill(process.pid, SIGINT);
             }

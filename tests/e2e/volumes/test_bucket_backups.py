@@ -99,6 +99,15 @@ def test_a_backup_outlasts_an_outage_and_says_why_it_waits(site, seconds):
             break
 
 
+@long_test
+def test_a_backup_gives_up_when_it_says_that_it_will(site):
+    """Only restic 0.17 and later would go on for 15 minutes."""
+    site.nomad("volume", "backup", "files")
+    with site.injecting("busy"):
+        done = subprocess.run([BINARY, "volume", "backup", "files"], env=site.machine.environment, capture_output=True, text=True, timeout=420, check=False)
+    assert done.returncode == 1 and "up to 3m" in done.stderr, done.stderr
+
+
 def test_verification_keeps_to_its_limit_and_can_be_turned_off(site):
     for name in "abc":
         (site.files / name).write_bytes(os.urandom(MIB))
