@@ -13,7 +13,7 @@ from http.server import BaseHTTPRequestHandler
 
 class FakeEngine:
     def __init__(self, path, api="1.52", oldest="1.44", images=("app:1",), pull_error="", network="bridge", root="/var/lib/docker"):
-        self.root = root
+        self.info = {"OSType": "linux", "Runtimes": {"runc": {}}, "SecurityOptions": [], "DockerRootDir": root}
         self.path = path
         self.version = {"Version": "29.0.0", "ApiVersion": api, "MinAPIVersion": oldest, "Os": "linux", "Arch": "amd64"}
         self.images = set(images)
@@ -90,7 +90,7 @@ class Connection(BaseHTTPRequestHandler):
         if path in ("/version", "/_ping"):
             return self.answer(200, e.version)
         if path == "/info":
-            return self.answer(200, {"OSType": "linux", "Runtimes": {"runc": {}}, "SecurityOptions": [], "DockerRootDir": e.root})
+            return self.answer(200, e.info)
         if path == "/images/create":
             e.pulls.append((query, self.headers.get("X-Registry-Auth")))
             if e.pull_error:

@@ -399,8 +399,9 @@ private:
                 problem.name == "old-address" || problem.name == "devices" ||
                 problem.name == "bridge-rules" || problem.name == "load-balancer" ||
                 problem.name == "clear-text" || problem.name == "open-site-ports" ||
-                problem.name.starts_with("docker-disk") || problem.name.ends_with("-listener") ||
-                problem.name == model::kDiskFullProblem || problem.name == model::kCardsProblem ||
+                problem.name.starts_with("docker-disk") || problem.name == "docker-registries" ||
+                problem.name.ends_with("-listener") || problem.name == model::kDiskFullProblem ||
+                problem.name == model::kCardsProblem ||
                 problem.name == model::kHealthCheckProblem || problem.name == model::kMountsProblem;
             if (needs_agent &&
                 std::ranges::count(report_.problems, problem.name, &model::NodeProblem::name) ==

@@ -287,7 +287,7 @@ MachineProblems check_volume_disks(const MachineCheckOptions& options) {
     return {{"volume-disk-full", message, "df -h", true}};
 }
 
-MachineProblems check_docker_disk(
+static MachineProblems check_docker_disk(
     const MachineCheckOptions& options, const std::string& directory
 ) {
     const DiskLevel level = level_of_other_disk(options, directory);
@@ -307,6 +307,22 @@ MachineProblems check_docker_disk(
          "sudo docker image prune",
          is_full}
     };
+}
+
+MachineProblems check_docker(const MachineCheckOptions& options, StringMap attributes) {
+    MachineProblems out = check_docker_disk(options, attributes["driver.docker.image_dir"]);
+    if (out.empty()) {
+        out = check_docker_disk(options, attributes["driver.docker.root_dir"]);
+    }
+    if (attributes.contains("driver.docker.refuses_loopback_http")) {
+        out.push_back(
+            {"docker-registries",
+             "Docker refuses plain HTTP on loopback, so it cannot get the images of `deploy`. Add "
+             "\"127.0.0.0/8\" to insecure-registries in /etc/docker/daemon.json, and reload Docker."
+            }
+        );
+    }
+    return out;
 }
 
 FirewallListing list_firewall() {

@@ -32,9 +32,9 @@ struct MachineCheckOptions {
 /// Checks the free space. This is fast.
 std::vector<model::NodeProblem> check_disks(const MachineCheckOptions& options, bool was_full);
 
-/// Checks Docker's disk, unless it is one of the agent's or `directory` does not exist here.
-std::vector<model::NodeProblem> check_docker_disk(
-    const MachineCheckOptions& options, const std::string& directory
+/// Checks the settings and the separate disks that the docker driver's attributes name.
+std::vector<model::NodeProblem> check_docker(
+    const MachineCheckOptions& options, StringMap attributes
 );
 
 /// Checks the disks of host volumes that are not among the agent's.

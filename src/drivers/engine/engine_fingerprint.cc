@@ -152,6 +152,20 @@ std::optional<EngineDetails> engine_details(
     if (!root.empty()) {
         out.attributes["driver.docker.root_dir"] = root;
     }
+    // With its own containerd, Docker keeps the images below its root.
+    if (text_at(*about, {"Containerd", "Address"}) == "/run/containerd/containerd.sock" &&
+        std::ranges::any_of(list_at(*about, {"DriverStatus"}), [](const Value& pair) {
+            return pair == Value(Value::List{"driver-type", "io.containerd.snapshotter.v1"});
+        })) {
+        out.attributes["driver.docker.image_dir"] = "/var/lib/containerd";
+    }
+    const auto plain = text_list_at(*about, {"RegistryConfig", "InsecureRegistryCIDRs"});
+    if (value_at(*about, {"RegistryConfig"}) != nullptr &&
+        std::ranges::none_of(plain, [](const std::string& range) {
+            return range.starts_with("127.0.0.") || range == "0.0.0.0/0";
+        })) {
+        out.attributes["driver.docker.refuses_loopback_http"] = "true";
+    }
     if (root.starts_with("/var/snap/")) {
         out.attributes["driver.docker.snap"] = "true";
     }

@@ -39,8 +39,10 @@ def place(request):
             # The engine is started without a bridge: it would need one of the machine's.
             block.setdefault("network_mode", "none")
             return block
+        config.profile = f"{folder}/seccomp.json"
         with Cards(folder), Cluster() as cluster:
             agent = start_agent(cluster, f'hardening = "strict"\nplugin "{name}" {{\n  config {{\n    endpoint = "unix://{engine.socket}"\n'
+                                f'    allow_security_opts = ["seccomp={config.profile}"]\n'
                                 '    extra_labels = ["job_name", "task_name"]\n    nvidia_runtime = "runc"\n    gc {\n      image_delay = "1s"\n    }\n  }\n}\n',
                                 client=f'  bridge_network_name = "{BRIDGE}"\n  bridge_network_subnet = "172.30.202.0/24"\n')
             wait_driver(agent, name)
@@ -58,6 +60,15 @@ def test_contract(place):
     alloc = contract(agent, driver, config)
     until("the containers to go", lambda: not engine.containers())
     nothing_left(agent, alloc)
+
+
+def test_a_seccomp_profile_takes_effect(place):
+    _, agent, driver, config = place
+    with open(config.profile, "w", encoding="utf-8") as f:
+        f.write('{"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"}]}')
+    script = config("mkdir /local/new 2>/dev/null || echo denied", security_opt=[f"seccomp={config.profile}"])
+    alloc, _ = finished(agent, run(agent, job(f"{driver}-seccomp", driver, script)))
+    wait_output(agent, alloc["ID"], "denied")
 
 
 def test_ends_while_the_agent_is_away(place):

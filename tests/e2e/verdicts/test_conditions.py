@@ -111,6 +111,15 @@ def test_dockers_own_full_disk_is_a_condition(tmp_path):
         until("the condition's end", lambda: not agent.api().get("/v1/overview")["Problems"])
 
 
+def test_a_new_docker_has_other_directories_and_may_refuse_plain_http():
+    with Cluster() as cluster, contextlib.closing(FakeEngine(f"{cluster.folder}/engine.sock")) as engine:
+        engine.info |= {"DriverStatus": [["driver-type", "io.containerd.snapshotter.v1"]], "Containerd": {"Address": "/run/containerd/containerd.sock"},
+                        "RegistryConfig": {"InsecureRegistryCIDRs": ["10.0.0.0/8"]}}
+        agent = cluster.ready(f'plugin "docker" {{\n  config {{\n    endpoint = "unix://{engine.path}"\n  }}\n}}\n')
+        until("the advice", lambda: "127.0.0.0/8" in agent.cli("doctor", check=False).stdout)
+        assert "/var/lib/containerd" in agent.cli("node", "status", "-self", "-verbose").stdout
+
+
 @needs_root
 def test_a_follower_with_a_full_disk_is_unhealthy():
     with Cluster() as cluster, small_disk(Path(cluster.folder, "server3")) as fill:

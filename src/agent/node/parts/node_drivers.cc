@@ -126,15 +126,14 @@ void NodeDrivers::note(const client::Fingerprinted& found) {
     if (found.info.healthy) {
         healthy_.push_back(found.driver);
     }
-    if (const auto root = found.info.attributes.find("driver.docker.root_dir");
-        root != found.info.attributes.end()) {
-        docker_directory_ = root->second;
+    if (found.info.attributes.contains("driver.docker.root_dir")) {
+        docker_attributes_ = found.info.attributes;
     }
 }
 
-std::string NodeDrivers::docker_directory() const {
+StringMap NodeDrivers::docker_attributes() const {
     const std::lock_guard lock(mutex_);
-    return docker_directory_;
+    return docker_attributes_;
 }
 
 std::vector<std::string> NodeDrivers::healthy() const {

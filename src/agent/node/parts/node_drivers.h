@@ -43,8 +43,8 @@ public:
     drivers::Registry& registry() const { return *registry_; }
     /// Returns the names of healthy drivers. Valid even after stop().
     std::vector<std::string> healthy() const;
-    /// Returns where Docker keeps its images and containers, or "" if it has not said.
-    std::string docker_directory() const;
+    /// Returns what the docker driver last found out.
+    StringMap docker_attributes() const;
     drivers::HealthStatus& health() const { return *health_; }
 
 private:
@@ -59,7 +59,7 @@ private:
     std::unique_ptr<drivers::Registry> registry_;
     mutable std::mutex mutex_;
     std::vector<std::string> healthy_;
-    std::string docker_directory_;
+    StringMap docker_attributes_;
 };
 
 }  // namespace nl::agent

@@ -66,7 +66,7 @@ Result<void> NodeFingerprinter::open(const Publisher* publisher, const NodeDns& 
         }
         return out;
     };
-    monitor.docker_directory = [this] { return drivers_->docker_directory(); };
+    monitor.docker_attributes = [this] { return drivers_->docker_attributes(); };
     monitor.on_change = [this, declared = monitor.devices](StringMap attributes) {
         loop_->post([this,
                      problems = std::move(attributes),

@@ -134,7 +134,7 @@ void ProblemMonitor::check() {
     for (const auto& more :
          {options_.other_problems(),
           drivers::check_volume_disks(options_.checks),
-          drivers::check_docker_disk(options_.checks, options_.docker_directory())}) {
+          drivers::check_docker(options_.checks, options_.docker_attributes())}) {
         for (const model::NodeProblem& problem : more) {
             if (std::ranges::count(options_.checks.ignored, problem.name) == 0) {
                 problems.push_back(problem);

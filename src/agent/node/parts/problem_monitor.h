@@ -26,8 +26,7 @@ public:
         std::function<Result<void>()> repair_network;
         /// Returns what other parts of the node report.
         std::function<std::vector<model::NodeProblem>()> other_problems;
-        /// Returns where Docker keeps its data, or "".
-        std::function<std::string()> docker_directory;
+        std::function<StringMap()> docker_attributes;
         /// Receives the node attributes that describe the problems, whenever they change.
         std::function<void(StringMap)> on_change;
     };

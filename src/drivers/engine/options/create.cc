@@ -103,7 +103,7 @@ StringMap labels_of(
 
 /// As command lines take them: a profile for system calls is a file of the node, its text is what
 /// the engine wants.
-Result<Value> security_options(const std::vector<std::string>& written) {
+Result<Value> security_options(Engine engine, const std::vector<std::string>& written) {
     Value::List out;
     for (const std::string& option : written) {
         const std::size_t split = option.find_first_of("=:");
@@ -127,7 +127,8 @@ Result<Value> security_options(const std::vector<std::string>& written) {
                 profile.error().message
             );
         }
-        out.push_back("seccomp=" + wire::write_json(*profile));
+        // Podman before 6.2 takes only a path, and Docker only the text.
+        out.push_back("seccomp=" + (engine == Engine::Podman ? value : wire::write_json(*profile)));
     }
     return Value(std::move(out));
 }
@@ -441,7 +442,7 @@ Result<ContainerPlan> plan_container(
             plan.partners.push_back(mode.substr(kOtherTask.size()));
         }
     }
-    NL_TRY(host["SecurityOpt"], security_options(c.security_opt));
+    NL_TRY(host["SecurityOpt"], security_options(policy.engine, c.security_opt));
     host["GroupAdd"] = list(c.group_add);
     host["StorageOpt"] = map(c.storage_opt);
     host["Sysctls"] = map(c.sysctl);
