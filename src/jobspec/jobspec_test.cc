@@ -313,6 +313,14 @@ TEST(Validate, ASmallJobIsFine) {
     EXPECT_THAT(found.warnings, ElementsAre());
 }
 
+TEST(Validate, ARescheduleDelayMayBeOneSecond) {
+    model::Job job = to_job(read(std::string(kSmall))->job);
+    job.task_groups.at(0).reschedule_policy->delay = seconds(1);
+    EXPECT_THAT(validate(job).errors, ElementsAre());
+    job.task_groups.at(0).reschedule_policy->delay = milliseconds(999);
+    EXPECT_THAT(validate(job).errors, ElementsAre(HasSubstr("Delay cannot be less than 1s")));
+}
+
 TEST(Validate, MistakesNestLikeTheirNouns) {
     const auto parsed = read(
         "job \"a b\" {\n type = \"batch\"\n group \"g\" {\n update {\n canary = 1\n }\n"

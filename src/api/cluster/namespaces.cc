@@ -7,6 +7,7 @@
 #include "api/handling/writing.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "base/value_access.h"
 #include "model/runs/submitter.h"
 #include "state/commands/records.h"
 #include "wire/json.h"
@@ -195,6 +196,11 @@ Outcome put_pool(const Request& request, const PathValues& path, const Context& 
     }
     if (row.description.size() > kDescriptionCharsMax) {
         problems.push_back(fmt::format("description longer than {}", kDescriptionCharsMax));
+    }
+    if (const Value* queue = value_at(body, {"BatchQueueConfig"}); queue && !queue->is_null()) {
+        problems.emplace_back(
+            "batch_queue is not supported: leave it out, because all batch jobs have a fair queue"
+        );
     }
     if (row.scheduler_configuration) {
         const std::string& algorithm = row.scheduler_configuration->scheduler_algorithm;

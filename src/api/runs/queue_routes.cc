@@ -83,9 +83,18 @@ std::string_view standing_of(
     return standing == server::QueueStanding::Unfit ? "unfit" : is_held ? "held" : "moving";
 }
 
-Outcome list_queued_jobs(
-    const Request& request, const PathValues& /*path*/, const Context& context
-) {
+/// Nomad's queues belong to node pools. This is what it says of a pool without one.
+Result<Look> pool_queue(const Context&, const Query&) {
+    Look look;
+    look.response = json_response(R"({"Type":"passthrough"})");
+    return look;
+}
+
+Outcome list_queued_jobs(const Request& request, const PathValues& path, const Context& context) {
+    // Only Nomad's command line sends this, and it expects an object.
+    if (request.param("sort")) {
+        return reads<pool_queue>(request, path, context);
+    }
     NL_TRY(const ReadOptions options, read_options(request));
     if (options.per_page > kQueueJobsMax) {
         return text_response(
@@ -390,12 +399,15 @@ Outcome pause_children(const Request& request, const PathValues& path, const Con
 }
 
 constexpr Route kQueueRoutes[] = {
-    {{kGet, "/v1/queue/jobs", Where::Leader, "ns:read-job", "job"},
+    {{kGet, "/v1/queue/jobs", Where::Leader, "ns:read-job", "job sort"},
      "List the waiting jobs in order, with what each waits for.",
      list_queued_jobs},
     {{kGet, "/v1/queue/running", Where::Server, "ns:read-job", "services"},
      "List the jobs with running batch work, oldest first.",
      list_running_jobs},
+    {{kGet, "/v1/queue/status", Where::Server, "ns:read-job", ""},
+     "Say that no node pool has one of Nomad's batch queues.",
+     reads<pool_queue>},
     {{kGet, "/v1/queue/tenants", Where::Leader, "ns:read-job", ""},
      "List the waiting and running batch work of each namespace.",
      list_queue_tenants},

@@ -190,7 +190,7 @@ render_templates: renders templates again at each restart
 attempts: the maximum number of replacements per `interval`
 interval: the time in which attempts are counted
 unlimited: reschedules without a limit on attempts
-delay: the delay before the first attempt; at least 5 seconds
+delay: the delay before the first attempt; at least 1 second
 delay_function: how the delay grows: `constant`, `exponential` or `fibonacci`
 max_delay: the maximum delay
 ! In a service job, `attempts` also requires `unlimited = false`. The example disables rescheduling.

@@ -110,7 +110,7 @@ Attempts attempts_of(const model::ReschedulePolicy& p) {
 }
 
 void check_reschedule(const model::ReschedulePolicy& p, Mistakes& out) {
-    constexpr Duration kLeastDelay = seconds(5);
+    constexpr Duration kLeastDelay = seconds(1);
     constexpr Duration kLeastInterval = seconds(15);
     if (p.attempts <= 0 && !p.unlimited) {
         return;  // Never.
