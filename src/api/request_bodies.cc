@@ -103,6 +103,8 @@ constexpr DescribedBody kDescribedBodies[] = {
     {"/v1/node/{id}/drain",
      "{DrainSpec:{Deadline:integer IgnoreSystemJobs:boolean} MarkEligible:boolean "
      "Meta:strings}"},
+    {"/v1/node/{id}/drain/plan",
+     "{DrainSpec:{Deadline:integer IgnoreSystemJobs:boolean} Meta:strings StartAt:string}"},
     {"/v1/node/{id}/eligibility", "{NodeID:string Eligibility:string Reason:string}"},
     {"/v1/node/{id}/evaluate", kNoBody},
     {"/v1/node/{id}/purge", kNoBody},

@@ -310,6 +310,8 @@ struct Node {
     Index last_alloc_update_index{};
     Index create_index{};
     Index modify_index{};
+    /// The drain that begins at its `started_at`. Batch work starts only if it ends before then.
+    Box<DrainStrategy> planned_drain{};
 
     NL_FIELDS(
         Node,
@@ -346,7 +348,8 @@ struct Node {
         (31, last_missed_heartbeat_index),
         (32, last_alloc_update_index),
         (33, create_index),
-        (34, modify_index)
+        (34, modify_index),
+        (35, planned_drain)
     )
 };
 

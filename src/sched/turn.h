@@ -28,6 +28,9 @@ inline constexpr std::string_view kKeptRoomDimension = "room that is kept for th
 /// The constraint that filters the nodes which a job avoids (model/runs/node_faults.h).
 inline constexpr std::string_view kFaultyNodeConstraint =
     "the job's directory or account is missing";
+/// The constraint that filters the nodes whose planned drain would interrupt batch work.
+inline constexpr std::string_view kPlannedDrainConstraint =
+    "the node's maintenance begins before the time limit ends";
 /// The constraint that holds back the children of a paused job.
 inline constexpr std::string_view kPausedConstraint = "parent job is paused";
 

@@ -259,7 +259,7 @@ struct Leader::Duties {
             queue.capacity_changed(change.id);
             coverage.node_changed(change.id, now);
         }
-        if (change.drain_changed || change.deleted) {
+        if (change.drain_changed || change.capacity_changed || change.deleted) {
             drainer.changed(change.id, snapshot, now);
         }
     }

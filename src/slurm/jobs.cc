@@ -214,7 +214,8 @@ std::string pending_reason(std::string_view waits_for, std::string_view pinned_b
         return pinned_by == "program" ? "ProgramNotShared" : "DirectoryNotShared";
     }
     // The queue's phrases are a released interface, so they do not change.
-    constexpr std::array<std::pair<std::string_view, std::string_view>, 7> kReasons{{
+    constexpr std::array<std::pair<std::string_view, std::string_view>, 8> kReasons{{
+        {"the end of planned maintenance", "ReqNodeNotAvail, Reserved for maintenance"},
         {"room that is kept for the service", "ReservedForService"},
         {"its namespace's quota", "AssociationResourceLimit"},
         {"capacity that is reserved", "Priority"},

@@ -40,4 +40,9 @@ inline bool has_restart_records(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 15;
 }
 
+/// Level 15: a node may have a planned drain.
+inline bool has_planned_drains(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 15;
+}
+
 }  // namespace nl::state

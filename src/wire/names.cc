@@ -122,6 +122,7 @@ constexpr auto kAddition = std::to_array<Field>({
     {"HostVolume", "stale_node_id"},
     {"HostVolume", "superseded_node_ids"},
     {"ClientHostVolumeConfig", "restoring"},
+    {"Node", "planned_drain"},
     {"TaskGroupHostVolumeClaim", "node_id"},
     {"TaskGroupHostVolumeClaim", "node_name"},
     {"VolumeRequest", "create"},

@@ -145,6 +145,9 @@ void add_fault_reason(const model::Node& node, const Context& context, model::Su
         }
         out.ineligible = out.ineligible || is_check;
     }
+    if (node.planned_drain && out.ineligible_reason.empty()) {
+        out.ineligible_reason = "Maintenance from " + to_rfc3339(node.planned_drain->started_at);
+    }
 }
 
 /// A node without a declared mount takes only the items that no other node can run.

@@ -16,6 +16,7 @@
 #include "server/verdicts/verdicts.h"
 #include "state/commands/eval.h"
 #include "state/commands/node.h"
+#include "state/features.h"
 #include "wire/json.h"
 
 #include <set>
@@ -290,6 +291,35 @@ struct DrainRequest {
     StringMap meta;
     NL_FIELDS(DrainRequest, (1, drain_spec), (2, mark_eligible), (3, meta))
 };
+struct DrainPlanRequest {
+    std::optional<DrainSpec> drain_spec;
+    StringMap meta;
+    /// In RFC 3339 format.
+    std::string start_at;
+    NL_FIELDS(DrainPlanRequest, (1, drain_spec), (2, meta), (3, start_at))
+};
+
+/// It has its own route, because a server that ignored the time would drain the node at once.
+Outcome plan_drain(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(const auto& body, read_body<DrainPlanRequest>(request));
+    NL_TRY(const auto& node, target(path, context));
+    if (!state::has_planned_drains(context.state)) {
+        return text_response(400, fmt::format("to plan a drain, {}", state::kRaiseLevelAdvice));
+    }
+    const auto time = parse_rfc3339(body.start_at);
+    if (!body.drain_spec || !time || *time <= context.wall) {
+        return text_response(400, "a planned drain needs a DrainSpec, and a time in the future");
+    }
+    commands::NodeDrain command{.node_id = node->id, .is_plan = true};
+    command.strategy = model::DrainStrategy{
+        .deadline = clamp_duration(Duration{body.drain_spec->deadline}),
+        .ignore_system_jobs = body.drain_spec->ignore_system_jobs,
+        .started_at = *time
+    };
+    command.event = node_event("Node drain planned for " + to_rfc3339(*time), "Drain", context);
+    command.event->details = body.meta;
+    return propose(command, context, node_answer<model::NodeDrainUpdateResponse>(command.evals));
+}
 
 Outcome drain(const Request& request, const PathValues& path, const Context& context) {
     NL_TRY(const auto& body, read_body<DrainRequest>(request));
@@ -321,6 +351,11 @@ Outcome drain(const Request& request, const PathValues& path, const Context& con
             "Drain",
             context
         );
+    } else if (!node->drain_strategy && node->planned_drain &&
+               (!body.mark_eligible ||
+                node->scheduling_eligibility == model::NodeEligibility::Eligible)) {
+        command.is_plan = true;
+        command.event = node_event("Planned node drain canceled", "Drain", context);
     } else {
         if (node->drain_strategy) {
             command.event = node_event("Node drain disabled", "Drain", context);
@@ -409,6 +444,10 @@ constexpr Route kNodesRoutes[] = {
      "Evaluate a node's jobs.",
      evaluate,
      {.answer = "NodeUpdateResponse", .timer = "client.evaluate"}},
+    {{kPut, "/v1/node/{id}/drain/plan", Where::Leader, "node:write", ""},
+     "Plan a drain that begins at a later time.",
+     plan_drain,
+     {.answer = "NodeDrainUpdateResponse"}},
     {{kPut, "/v1/node/{id}/drain", Where::Leader, "node:write|own-node", ""},
      "Start or cancel a drain.",
      drain,

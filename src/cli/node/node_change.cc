@@ -3,6 +3,7 @@
 #include "cli/context.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/wait.h"
+#include "cli/runs/since.h"
 #include "cli/volume/volume_move.h"
 
 #include <map>
@@ -190,6 +191,9 @@ std::string drain_mistake(const Context& context) {
     if (deadlines > 1) {
         return "-deadline can't be combined with -force or -no-deadline";
     }
+    if (context.flags().given("at") && !context.on("enable")) {
+        return "-at needs -enable. To cancel a planned drain, pass only -disable";
+    }
     if (context.on("disable") && deadlines > 0) {
         return "-disable can't be combined with flags configuring drain strategy";
     }
@@ -234,6 +238,8 @@ Result<int> run_node_change_drain(Context& context) {
     } else if (context.on("no-deadline")) {
         deadline = Duration{};
     }
+    const bool is_planned = context.flags().given("at");
+    NL_TRY(const WallTime start, is_planned ? parse_until_flag(context, "at") : WallTime{});
     NL_TRY(const auto api, context.api());
     NL_TRY(const Value node, chosen_node(context, *api, "Error toggling drain mode of"));
     const std::string id = Doc(node)["ID"].text();
@@ -265,24 +271,34 @@ Result<int> run_node_change_drain(Context& context) {
         }
     }
     Value::Map meta = drain_meta(context, node);
-    NL_TRY_VOID_OR(
-        api->put(
-            {"node", id, "drain"},
-            {},
-            Value::Map{
-                {"NodeID", id},
-                {"DrainSpec",
-                 enable ? Value(Value::Map{
-                              {"Deadline", deadline.ns},
-                              {"IgnoreSystemJobs", context.on("ignore-system")}
-                          })
-                        : Value()},
-                {"MarkEligible", !enable && !context.on("keep-ineligible")},
-                {"Meta", meta.empty() ? Value() : Value(std::move(meta))},
-            }
-        ),
-        "Error updating drain specification"
-    );
+    Value::Map body{
+        {"NodeID", id},
+        {"DrainSpec",
+         enable ? Value(Value::Map{
+                      {"Deadline", deadline.ns}, {"IgnoreSystemJobs", context.on("ignore-system")}
+                  })
+                : Value()},
+        {"MarkEligible", !enable && !context.on("keep-ineligible")},
+        {"Meta", meta.empty() ? Value() : Value(std::move(meta))},
+    };
+    if (is_planned) {
+        body.emplace("StartAt", to_rfc3339(start));
+        NL_TRY_VOID_OR(api->put({"node", id, "drain", "plan"}, {}, body), "Error planning the drain");
+        context.line(
+            "Node \"{}\" drains at {}. Until then, batch work starts there only if its time limit ends earlier.",
+            id,
+            context.time(start)
+        );
+        return 0;
+    }
+    NL_TRY_VOID_OR(api->put({"node", id, "drain"}, {}, body), "Error updating drain specification");
+    // The first request has ended the drain or the ineligibility, so this one ends the plan.
+    if (!enable && !Doc(node)["PlannedDrain"].is_null()) {
+        NL_TRY_VOID_OR(
+            api->put({"node", id, "drain"}, {}, Value::Map{{"NodeID", id}}),
+            "Error canceling the planned drain"
+        );
+    }
     if (!enable || context.on("detach")) {
         context.line("Node \"{}\" drain strategy {}", id, enable ? "set" : "unset");
         return 0;
@@ -319,6 +335,7 @@ void add_node_change_commands(Registry& registry) {
         .bool_flag("enable", "Start a drain.")
         .bool_flag("disable", "Cancel the drain.")
         .bool_flag("monitor", "Monitor a drain that is in progress.")
+        .text_flag("at", "Start the drain at this time, such as 2027-03-01T08:00, or after a duration.")
         .text_flag("deadline", "The time limit for the drain. Defaults to 1h.")
         .bool_flag("force", "Stop all allocations immediately.")
         .bool_flag("no-deadline", "Drain without a time limit.")

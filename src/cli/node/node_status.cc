@@ -56,6 +56,9 @@ std::string usable_drivers(Doc node) {
 
 std::string drain_words(const Context& context, Doc node) {
     const Doc strategy = node["DrainStrategy"];
+    if (strategy.is_null() && !node["PlannedDrain"].is_null()) {
+        return "false; planned for " + context.time(node["PlannedDrain"]["StartedAt"]);
+    }
     if (strategy.is_null()) {
         return node["Drain"].flag_text();
     }

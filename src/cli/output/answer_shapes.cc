@@ -327,7 +327,7 @@ TaskGroup Name:?s Count:?i Constraints:[]?Constraint Affinities:[]?Affinity Task
   Services:[]?Service ShutdownDelay:?i MaxRunDuration:?i StopAfterClientDisconnect:?i
   MaxClientDisconnect:?i Scaling:?ScalingPolicy Consul:?Consul PreventRescheduleOnLost:?b
 TaskGroupDiff Type:s Name:s Fields:[]?FieldDiff Objects:[]?ObjectDiff Tasks:[]?TaskDiff Updates:{}i
-TaskGroupHostVolumeClaim ID:s Namespace:s JobID:s TaskGroupName:s AllocID:s VolumeID:s VolumeName:s NodeID:s NodeName:s
+TaskGroupHostVolumeClaim ID:s Namespace:s JobID:s TaskGroupName:s AllocID:s VolumeID:s VolumeName:s
   CreateIndex:i ModifyIndex:i
 TaskGroupSummary Queued:i Complete:i Failed:i Running:i Starting:i Lost:i Unknown:i
 TaskLifecycle Hook:s Sidecar:b

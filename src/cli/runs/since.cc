@@ -42,8 +42,8 @@ Result<WallTime> parse_since_flag(const Context& context) {
     return parse_time_flag(context, "since", -1);
 }
 
-Result<WallTime> parse_until_flag(const Context& context) {
-    return parse_time_flag(context, "until", 1);
+Result<WallTime> parse_until_flag(const Context& context, std::string_view flag) {
+    return parse_time_flag(context, flag, 1);
 }
 
 }  // namespace nl::cli

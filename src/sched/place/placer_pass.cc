@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include "model/job/time_limit.h"
 #include "model/node_problems.h"
 #include "model/volume_backup.h"
 #include "sched/turn.h"
@@ -174,6 +175,18 @@ void Placer::find_feasible(Pass& pass) {
     pass.feasible.resize(n);
     for (std::uint32_t i = 0; i < n; ++i) {
         pass.feasible[i] = class_ok[candidates_.class_of(i)];
+    }
+    // A service moves when the drain begins, and keeping it away could leave it without a node.
+    if (!is_backup && job_.type == "batch" && !ignores_faults) {
+        static const std::string kReason(kPlannedDrainConstraint);
+        const auto limit = model::declared_limit(pass.job, pass.group);
+        for (std::uint32_t i = 0; i < n; ++i) {
+            const auto& drain = candidates_.node(i).planned_drain;
+            if (drain && pass.feasible[i] != 0 && (!limit || *limit > drain->started_at - in_.now)) {
+                pass.feasible[i] = 0;
+                pass.unique_why[i] = &kReason;
+            }
+        }
     }
     if (!pass.feasibility.looks_at_nodes()) {
         return;

@@ -1,6 +1,7 @@
 #include "server/evals/batch_usage.h"
 
 #include "model/allocation/device_share.h"
+#include "model/job/time_limit.h"
 #include "model/runs/steps.h"
 #include "sched/feasible/candidates.h"
 #include "state/queries/items.h"
@@ -38,15 +39,6 @@ bool is_batch_work(const state::AllocView& alloc) {
 
 JobKey duration_key(const model::Job& job) {
     return {job.namespace_, job.parent_id.empty() ? job.id : job.parent_id};
-}
-
-std::optional<Duration> declared_limit(const model::Job& job, const model::TaskGroup& group) {
-    auto limit = group.max_run_duration ? group.max_run_duration : job.max_run_duration;
-    // A task that reaches its own limit is not restarted, and fails its group.
-    if (group.tasks.size() == 1 && group.tasks.front().max_run_duration) {
-        limit = std::min(limit.value_or(kRunTimeMax), *group.tasks.front().max_run_duration);
-    }
-    return limit && limit->ns > 0 ? limit : std::nullopt;
 }
 
 }  // namespace
@@ -126,7 +118,7 @@ void BatchUsage::learn(const state::AllocView& alloc, WallTime ended) {
     if (alloc.server_terminal() || took.ns <= 0) {
         return;
     }
-    if (!declared_limit(alloc.job(), alloc.group())) {
+    if (!model::declared_limit(alloc.job(), alloc.group())) {
         add_unlimited_run({ended, std::min(took, kRunTimeMax)});
     }
     if (alloc.client_status() != model::AllocClientStatus::Complete) {
@@ -221,7 +213,7 @@ double BatchUsage::recent_share(const std::string& ns) const {
 
 std::optional<Duration> BatchUsage::estimate(const model::Job& job, const model::TaskGroup& group)
     const {
-    if (const auto limit = declared_limit(job, group)) {
+    if (const auto limit = model::declared_limit(job, group)) {
         return limit;
     }
     const auto of_job = durations_.find(duration_key(job));
@@ -244,7 +236,7 @@ bool BatchUsage::ends_in_time(const Uuid& id, WallTime wall) const {
     if (!alloc || !alloc->holds_resources()) {
         return true;
     }
-    const auto limit = declared_limit(alloc->job(), alloc->group());
+    const auto limit = model::declared_limit(alloc->job(), alloc->group());
     return limit && wall - WallTime{alloc->create_time()} <= *limit;
 }
 

@@ -93,6 +93,10 @@ std::string describe_wait(const model::AllocMetric& reason) {
             return dimension;
         }
     }
+    if (reason.constraint_filtered.contains(sched::kPlannedDrainConstraint) &&
+        reason.dimension_exhausted.empty()) {
+        return "the end of planned maintenance, before which its time limit would not end";
+    }
     if (reason.dimension_exhausted.empty()) {
         return reason.constraint_filtered.contains(sched::kFaultyNodeConstraint)
                    ? "a node that has its directory and account"

@@ -120,6 +120,14 @@ state::commands::NodeDrain drain_complete(
     return done;
 }
 
+state::commands::NodeDrain planned_drain_begins(const model::Node& node, WallTime wall) {
+    state::commands::NodeDrain out{.node_id = node.id, .strategy = node.planned_drain};
+    out.event = model::NodeEvent{
+        .message = "Node drain strategy set as planned", .subsystem = "Drain", .timestamp = wall
+    };
+    return out;
+}
+
 /// One look at all draining nodes: they share what each group can spare.
 class DrainRound {
 public:
@@ -298,7 +306,7 @@ void Drainer::rebuild(const state::Snapshot& snapshot, Instant now) {
 
 void Drainer::changed(const Uuid& node, const state::Snapshot& snapshot, Instant now) {
     const model::Node* known = snapshot.node(node);
-    if (known == nullptr || !known->drain_strategy) {
+    if (known == nullptr || (!known->drain_strategy && !known->planned_drain)) {
         nodes_.erase(node);
         return;
     }
@@ -325,6 +333,10 @@ std::vector<state::Command> Drainer::tick(
     state::commands::NodeEventsAdd waits;
     for (const Uuid& id : nodes_) {
         const model::Node* node = snapshot.node(id);
+        if (node != nullptr && node->planned_drain && node->planned_drain->started_at <= wall) {
+            commands.push_back(state::make_command(planned_drain_begins(*node, wall), wall, rng.next()));
+            continue;
+        }
         if (node == nullptr || !node->drain_strategy) {
             continue;
         }

@@ -62,6 +62,7 @@ void Applying::put_node(model::Node node) {
     change.eligibility_changed =
         old == nullptr || old->scheduling_eligibility != node.scheduling_eligibility;
     change.capacity_changed = old == nullptr || old->computed_class != node.computed_class ||
+                              old->planned_drain != node.planned_drain ||
                               old->node_resources != node.node_resources ||
                               old->reserved_resources != node.reserved_resources;
     effects_.nodes.push_back(change);

@@ -126,6 +126,7 @@ Result<void> apply(Applying& a, const NodeRegister& command) {
         node.drain_strategy = old->drain_strategy;
         node.scheduling_eligibility = old->scheduling_eligibility;
         node.last_drain = old->last_drain;
+        node.planned_drain = old->planned_drain;
         node.events = old->events;
         node.last_missed_heartbeat_index = old->last_missed_heartbeat_index;
         node.last_alloc_update_index = old->last_alloc_update_index;
@@ -142,6 +143,7 @@ Result<void> apply(Applying& a, const NodeRegister& command) {
         node.events.clear();
         node.drain_strategy.reset();
         node.last_drain.reset();
+        node.planned_drain.reset();
         node.status_updated_at = seconds_of(a.time());
         add_event(a, node, cluster_event("Node registered"));
     }
@@ -204,6 +206,15 @@ Result<void> apply(Applying& a, const NodeDrain& command) {
         return unknown(command.node_id);
     }
     Node node = *old;
+    if (command.is_plan) {
+        node.planned_drain = command.strategy;
+        add_event(a, node, command.event);
+        a.put_node(std::move(node));
+        return {};
+    }
+    if (command.strategy && node.planned_drain && node.planned_drain->started_at <= a.time()) {
+        node.planned_drain.reset();
+    }
     const bool was_draining = bool(old->drain_strategy);
     model::DrainMetadata& drain = node.last_drain.ensure();
     if (command.strategy) {

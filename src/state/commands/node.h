@@ -65,6 +65,8 @@ struct NodeDrain {
     std::string accessor_id{};
     Box<model::NodeEvent> event{};
     std::vector<model::Evaluation> evals{};
+    /// It only sets or cancels the node's planned drain.
+    bool is_plan{};
     NL_FIELDS(
         NodeDrain,
         (1, node_id),
@@ -74,7 +76,8 @@ struct NodeDrain {
         (5, meta),
         (6, accessor_id),
         (7, event),
-        (8, evals)
+        (8, evals),
+        (9, is_plan)
     )
 };
 
