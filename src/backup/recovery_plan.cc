@@ -68,12 +68,27 @@ public:
         return base != snapshots_.rend() ? RecoveryPlan{*base, {last}} : plan_from_origin(last);
     }
 
+    /// Returns true if the volume had returned to an earlier database by `time`, as after an
+    /// upgrade that was undone. A database that a restore has replaced may go on too, on a lost
+    /// node.
+    bool was_abandoned(const WalArchive& archive, std::int64_t time) const {
+        const auto goes_on = [&](const WalArchive& earlier) {
+            const auto replaces_it = [&](const WalArchive& one) {
+                return one.series == earlier.series && one.parent == earlier.id;
+            };
+            return earlier.series == archive.series && earlier.start_time < archive.start_time &&
+                   earlier.end_time > archive.end_time &&
+                   std::ranges::none_of(archives_, replaces_it) && plan_for(earlier, time);
+        };
+        return archive.end_time < time && std::ranges::any_of(archives_, goes_on);
+    }
+
     /// Returns the plan for the archive that these volumes were writing at `time`.
     std::optional<RecoveryPlan> plan_at(const std::set<std::string>& series, std::int64_t time)
         const {
         std::optional<RecoveryPlan> best;
         for (const WalArchive& one : archives_) {
-            if (series.contains(one.series) &&
+            if (series.contains(one.series) && !was_abandoned(one, time) &&
                 (!best || best->archives.front().start_time < one.start_time)) {
                 auto plan = plan_for(one, time);
                 best = plan ? std::move(plan) : best;

@@ -90,6 +90,16 @@ TEST_F(RecoveryPlanTest, FollowsTimelinesAndCanUndoARestore) {
     EXPECT_EQ(plan(), "b2 D A");
 }
 
+TEST_F(RecoveryPlanTest, AnUpgradeThatWasUndoneCountsOnlyForItsOwnTime) {
+    add_archive("A", 10, 99);
+    add_backup("b1", 20, "A");
+    add_archive("B", 40, 60);
+    add_backup("b2", 45, "B");
+    EXPECT_EQ(plan(), "b1 A");
+    EXPECT_EQ(plan(80), "b1 A");
+    EXPECT_EQ(plan(50), "b2 B");
+}
+
 TEST_F(RecoveryPlanTest, ALostNodeThatKeepsArchivingDoesNotWin) {
     add_archive("A", 10, 99);
     add_backup("b1", 20, "A");
