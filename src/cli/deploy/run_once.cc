@@ -4,9 +4,11 @@
 #include "base/strings.h"
 #include "cli/deploy/deploy_output.h"
 #include "cli/deploy/engine_query.h"
+#include "cli/deploy/project_selection.h"
 #include "cli/deploy/release_facts.h"
 #include "cli/deploy/service_additions.h"
 #include "cli/deploy/task_input.h"
+#include "cli/everyday/target.h"
 #include "cli/follow/failure.h"
 #include "cli/follow/log_relay.h"
 #include "cli/requests/wait.h"
@@ -562,12 +564,11 @@ std::vector<std::string> one_off_argv(const GroupTask& source, const std::string
 }
 
 Result<int> run_job_once(Context& context, Api& api) {
-    NL_TRY_OR(
-        const Value job,
-        api.get({"job", context.argument(0)}),
-        "cannot read the job {}",
-        context.argument(0)
+    NL_TRY(
+        const std::string name,
+        TargetResolver(context, api).job_in_environment(context.argument(0), {.changes_job = true})
     );
+    NL_TRY_OR(const Value job, api.get({"job", name}), "cannot read the job {}", name);
     NL_TRY(const GroupTask source, choose_one_off_task(job, context.text("task")));
     std::vector<std::string> argv(context.arguments().begin() + 1, context.arguments().end());
     if (argv.size() > 1 && argv.front() == "--") {
@@ -577,7 +578,7 @@ Result<int> run_job_once(Context& context, Api& api) {
         const std::vector<std::string> start = one_off_argv(source, argv.front());
         argv.insert(argv.erase(argv.begin()), start.begin(), start.end());
     }
-    OneOffRun run(context, api, context.argument(0) + "/run-", context.env().out);
+    OneOffRun run(context, api, name + "/run-", context.env().out);
     print_progress(context, fmt::format("Running as the job {}.", run.id()));
     run.pass_streams(context.flags().given("i") ? context.on("i") : has_standard_input());
     return run.run(job, source, argv);
@@ -639,6 +640,7 @@ void add_job_run_once_commands(Registry& registry) {
         .bool_flag(
             "i", "Pass standard input to the command. Defaults to true for a pipe or a file."
         )
+        .flag(environment_flag())
         .text_flag("task", "The task to copy. Defaults to the job's first main task.");
 }
 

@@ -215,7 +215,6 @@ void add_change_commands(Registry& registry) {
         .example("rollback")
         .example("rollback shop 4")
         .flags(flags_of_command(registry, "job rollback"))
-        .flag(environment_flag())
         .flag(project_file_flag());
 }
 

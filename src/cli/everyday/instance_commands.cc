@@ -1,11 +1,13 @@
 // `logs` and `exec` take a service's name. In Nomad they are short for `alloc logs` and `alloc
 // exec`, so an allocation's ID or -job still selects those commands.
 #include "base/shell_quote.h"
+#include "cli/deploy/project_selection.h"
 #include "cli/everyday/forward.h"
 #include "cli/everyday/instance.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/submission_lookup.h"
 #include "cli/runs/job_logs.h"
+#include "cli/submit/read_submission.h"
 
 #include <algorithm>
 #include <tuple>
@@ -345,7 +347,11 @@ Result<InstanceFinder> InstanceFinder::open(
     if (!target && !names.empty() && !is_temporary(target.error()) &&
         !resolver.is_local_service(names.front())) {
         NL_TRY(const Value submitted, find_submission(named, api, names.front()));
-        if (const std::string id = Doc(submitted)["ID"].text(); !id.empty()) {
+        NL_TRY(const auto environment, given_environment(named));
+        // With an environment selected, another job of that name would be production's.
+        const bool is_meant =
+            environment.value_or("").empty() || read_submission(submitted).is_submitted;
+        if (const std::string id = Doc(submitted)["ID"].text(); !id.empty() && is_meant) {
             NL_TRY(Value job, api.get({"job", id}));
             std::vector<JobService> services =
                 names.size() > 1 ? find_services(job, names[1]) : list_services(job);

@@ -50,10 +50,10 @@ public:
     bool is_local_service(const std::string& name);
     /// Returns the error for a name that is neither a job nor a service. It lists the names.
     std::unexpected<Error> unknown_name(const std::string& name);
-
-private:
     /// Returns the job that the first argument names in the selected environment.
     Result<std::string> job_in_environment(const std::string& name, const TargetRule& rule);
+
+private:
     Result<CommandTarget> choose_job(const TargetRule& rule);
     Result<CommandTarget> project_target(const TargetRule& rule, bool is_inferred);
     Result<CommandTarget> other_job_target(Doc stub);

@@ -2,6 +2,8 @@
 #include "base/shell_quote.h"
 #include "cli/acl/policy_override.h"
 #include "cli/context.h"
+#include "cli/deploy/project_selection.h"
+#include "cli/everyday/target.h"
 #include "cli/job/job_revert.h"
 #include "cli/requests/lookup.h"
 #include "release/rollback.h"
@@ -40,7 +42,11 @@ bool confirm_second_rollback(
 }
 
 Result<int> run_job_rollback(Context& context, Api& api) {
-    NL_TRY(const FoundJob job, find_job(context, api, context.argument(0)));
+    NL_TRY(
+        const std::string name,
+        TargetResolver(context, api).job_in_environment(context.argument(0), {.changes_job = true})
+    );
+    NL_TRY(const FoundJob job, find_job(context, api, name));
     std::string target = context.argument(1);
     if (target.empty()) {
         NL_TRY_OR(
@@ -94,6 +100,7 @@ void add_job_rollback_commands(Registry& registry) {
         .example("job rollback web")
         .bool_flag("keep-values", "Keep the current values, such as a password that was rotated.")
         .bool_flag("yes", "Do not ask before undoing an earlier rollback.")
+        .flag(environment_flag())
         .flag(policy_override_flag())
         .flag(detach_flag())
         .flag(verbose_flag());

@@ -286,6 +286,9 @@ def test_a_dockerfile_with_postgresql_gets_a_staging_copy_with_a_password(projec
     edit(project.file("--staging"), " publish {\n", " publish {\n" + PASSWORD)
     project.run(*staging)
     assert {project.job + "-postgres", project.job + "--staging-postgres"} <= set(project.jobs())
+    for words in (("cp", "index.html", f"{project.job}-postgres:/tmp"), ("job", "rollback", f"{project.job}-postgres")):
+        assert "--staging" in project.run(*words, code=1, NOMAD_LITE_ENVIRONMENT="staging")
+    assert f"{project.job}--staging/run-" in project.run("job", "run-once", project.job, "true", NOMAD_LITE_ENVIRONMENT="staging")
     changes = [({}, ()), ({".env.staging": "ADDED=1\n"}, ()), ({"Dockerfile": dockerfile + "VOLUME /uploads\n"}, ()),
                ({}, ("-health", "/index.html")), ({}, ("-release", "true"))]
     for number, (files, flags) in enumerate(changes):
