@@ -184,10 +184,19 @@ Result<Look> get_node(const Context& c, const Query& query) {
     };
 }
 
+/// Each item of an array would otherwise repeat the inputs of all.
+std::shared_ptr<const model::Job> without_inputs(model::Job job) {
+    for (model::TaskGroup& group : job.task_groups) {
+        group.each = group.each.as_list() != nullptr ? Value() : group.each;
+    }
+    return std::make_shared<const model::Job>(std::move(job));
+}
+
 Result<Look> node_allocations(const Context& c, const Query& query) {
     // Any text is a node's id to this list; nothing runs on one that is none.
     const Uuid id = Uuid::parse(query.id).value_or(Uuid{});
     std::string json = "[";
+    std::map<const model::Job*, std::shared_ptr<const model::Job>> brief_jobs;
     for (const state::AllocView alloc : c.state.allocs_of_node(id)) {
         if (!may_see(c, {policy::ObjectKind::Allocation, alloc.namespace_()})) {
             continue;
@@ -195,7 +204,10 @@ Result<Look> node_allocations(const Context& c, const Query& query) {
         if (json.size() > 1) {
             json += ',';
         }
-        wire::append_json(json, shown_alloc(alloc, c.state));
+        model::Allocation shown = shown_alloc(alloc, c.state);
+        auto& brief = brief_jobs[&alloc.job()];
+        shown.job = brief = brief != nullptr ? brief : without_inputs(alloc.job());
+        wire::append_json(json, shown);
     }
     return Look{
         json_response(json + "]"),

@@ -187,6 +187,7 @@ Outcome list_outputs_of_job(
                     {"Name", one.name},
                     {"Path", path_of(one, false)},
                     {"Location", fmt::format("{}/{}/{}", one.run, one.step, one.copy)},
+                    {"Object", fmt::format("{}/{}", one.node, model::output_name(one))},
                     {"Size", one.size},
                     {"Succeeded", one.good()},
                 });
@@ -204,9 +205,34 @@ Outcome read_output(const Request& request, const PathValues& path, const Contex
     return read_output_file(request, whole.substr(0, at), whole.substr(at + kMark.size()), context);
 }
 
+Outcome stream_output(const std::string& prefix, const model::OutputEntry& file, const Context& c) {
+    NL_TRY(auto call, output_read_call(prefix, file, c));
+    Stream stream;
+    stream.headers = {
+        {"Content-Type", "application/octet-stream"}, {"X-Content-Type-Options", "nosniff"}
+    };
+    stream.source = std::move(call);
+    stream.machine = byte_stream();
+    return stream;
+}
+
 Outcome read_output_file(
     const Request& request, const std::string& job, std::string wanted, const Context& context
 ) {
+    // A listing for each file would make the download of all of them quadratic.
+    if (const std::string object = text_param(request, "object"); !object.empty()) {
+        const std::size_t slash = std::min(object.find('/'), object.size() - 1);
+        const auto node = Uuid::parse(object.substr(0, slash));
+        const std::string name = object.substr(slash + 1);
+        model::OutputEntry file;
+        // An escape in the step's name must not turn into another path.
+        if (!node || name.contains('\0') || !model::read_output_name(name, file) ||
+            model::output_name(file) != name) {
+            return text_response(400, "object must be the Object of a listed output");
+        }
+        file.node = *node;
+        return stream_output(outputs_of(request, job, context).prefix, file, context);
+    }
     return with_entries(
         request,
         job,
@@ -224,14 +250,7 @@ Outcome read_output_file(
             if (found == nullptr) {
                 return text_response(404, fmt::format("output \"{}\" not found", wanted));
             }
-            NL_TRY(auto call, output_read_call(prefix, *found, c));
-            Stream stream;
-            stream.headers = {
-                {"Content-Type", "application/octet-stream"}, {"X-Content-Type-Options", "nosniff"}
-            };
-            stream.source = std::move(call);
-            stream.machine = byte_stream();
-            return stream;
+            return stream_output(prefix, *found, c);
         }
     );
 }
@@ -476,7 +495,8 @@ Outcome test_store(const Request&, const PathValues&, const Context& context) {
 }
 
 constexpr Route kOutputRoutes[] = {
-    {{kGet, "/v1/job/{id*}/outputs", Where::Server, "ns:read-fs", "version all file location"},
+    {{kGet, "/v1/job/{id*}/outputs", Where::Server, "ns:read-fs", "version all file location object"
+     },
      "List a run's output files, or download one.",
      list_outputs_of_job},
     {{kGet, "/v1/job/{id*}/output/{path*}", Where::Server, "ns:read-fs", "version"},

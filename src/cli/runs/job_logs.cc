@@ -29,6 +29,7 @@ namespace {
 
 /// If there is more output than this, it is sorted and printed in several parts.
 constexpr std::size_t kSortedLogBytesMax = 256U << 20;
+constexpr std::size_t kLogWriteBytes = 64U << 10;
 /// Longer lines are split.
 constexpr std::size_t kJobLogLineBytesMax = 16U << 20;
 
@@ -291,6 +292,7 @@ public:
                 complete(partial);
             }
         }
+        flush();
     }
 
     /// Call before the logs are requested again.
@@ -381,7 +383,7 @@ private:
 
     void complete(Line& line) {
         has_output_ = true;
-        if (line.time.is_zero() && context_.flags().given("since")) {
+        if (has_since_ && line.time.is_zero()) {
             warn_once("Some lines have no recorded time, and may be older than -since.");
         }
         if (sorts_) {
@@ -407,16 +409,26 @@ private:
         std::for_each(buffered_.end() - shown, buffered_.end(), [&](const Line& line) {
             print(line);
         });
+        flush();
         buffered_.clear();
         buffered_bytes_ = 0;
     }
 
-    void print(const Line& line) const {
-        std::string time;
+    void print(const Line& line) {
         if (shows_times_) {
-            time = (line.time.is_zero() ? "-" : context_.time(line.time)) + "  ";
+            unwritten_.append(line.time.is_zero() ? "-" : context_.time(line.time)).append("  ");
         }
-        context_.line("{}{}  {}", time, context_.ui().cyan(line.source), line.text);
+        unwritten_.append(context_.ui().cyan(line.source)).append("  ").append(line.text) += '\n';
+        if (unwritten_.size() >= kLogWriteBytes) {
+            flush();
+        }
+    }
+
+    void flush() {
+        if (!unwritten_.empty()) {
+            context_.ui().raw(unwritten_);
+            unwritten_.clear();
+        }
     }
 
     const Context& context_;
@@ -425,10 +437,12 @@ private:
     const ItemOrder order_;
     const bool shows_times_;
     const bool sorts_;
+    const bool has_since_{context_.flags().given("since")};
     /// The unterminated line of each stream.
     std::map<std::string, Line> partial_;
     std::vector<Line> buffered_;
     std::size_t buffered_bytes_ = 0;
+    std::string unwritten_;
     std::set<std::string> warnings_;
     std::set<std::string> without_logs_;
     std::set<std::string> deleted_logs_;

@@ -15,6 +15,9 @@ Query query_of_output(Doc file) {
     if (const std::string location = file["Location"].text(); !location.empty()) {
         query.emplace_back("location", location);
     }
+    if (const std::string object = file["Object"].text(); !object.empty()) {
+        query.emplace_back("object", object);
+    }
     return query;
 }
 

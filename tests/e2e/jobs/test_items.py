@@ -50,6 +50,8 @@ def test_a_resumed_array_runs_only_its_failures_and_keeps_all_files(agent, tmp_p
     first = ended(agent, "sweep")
     assert [(item["Input"], item["Outcome"]) for item in first["Items"]] == [("a", "succeeded"), ("b", "failed"), ("c", "timed out"), ("", "stopped")]
     assert first["Items"][1]["ExitCode"] == 3
+    on_node = agent.api().get(f"/v1/node/{agent.api().get('/v1/nodes')[0]['ID']}/allocations")
+    assert {one["Job"]["TaskGroups"][0].get("Each") for one in on_node} == {None}
     assert first["Items"][0]["PeakMemoryBytes"] > 0
     assert "Peak Memory" in agent.cli("alloc", "status", first["Items"][0]["AllocID"]).stdout
     failed_logs = agent.cli("job", "logs", "-failed", "sweep").stdout
