@@ -4,6 +4,7 @@
 #include "cli/requests/local_agent.h"
 #include "cli/submit/read_submission.h"
 #include "model/runs/submission_numbers.h"
+#include "model/runs/submitted.h"
 
 #include <unistd.h>
 
@@ -50,7 +51,8 @@ SlurmNames slurm_names_of(Doc job) {
     if (numbers.empty()) {
         return {};
     }
-    return {numbers.substr(0, numbers.find('-')), read_submission(job).labels["job-name"]};
+    const std::string name_key = fmt::format("{}job-name", model::kLabelMetaPrefix);
+    return {numbers.substr(0, numbers.find('-')), job["Meta"][name_key].text()};
 }
 
 Result<Value> find_by_id_or_name(

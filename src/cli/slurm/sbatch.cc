@@ -342,6 +342,9 @@ Result<void> set_session_command(const slurm::Request& request, HereOptions& her
         NL_TRY(const std::string self, own_program_path());
         here.wrapped_program = options.arguments[0];
         here.command.insert(here.command.begin(), {self, "slurm", "srun"});
+        if (options.has("mpi")) {
+            here.command.push_back("--mpi=" + options.text("mpi"));
+        }
         here.command.emplace_back("--");
     } else {
         here.environment["SLURM_STEP_ID"] = here.environment["SLURM_STEPID"] = "0";

@@ -235,7 +235,8 @@ private:
             return {};
         }
         NL_TRY(const std::string program, find_task_program());
-        const auto libraries = drivers::run_program({"ldd", "--", program}, seconds(10));
+        const auto libraries =
+            drivers::run_program({io::find_program("ldd"), "--", program}, seconds(10));
         if (!libraries || !libraries->output.contains("\tlibmpi")) {
             return {};
         }

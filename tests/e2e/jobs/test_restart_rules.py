@@ -115,6 +115,7 @@ def test_independent_services_of_a_compose_project_restart_together(agent, flags
     groups = "".join(f' group "{group}" {{\n after = {after}\n update {{\n min_healthy_time = "100ms"\n }}\n task "t" {{\n driver = "raw_exec"\n run = "sleep 600"\n'
                      " resources {\n cpu = 20\n memory = 32\n }\n }\n }\n" for group, after in (("a", "[]"), ("b", "[]"), ("c", '["a", "b"]')))
     agent.cli("job", "run", "-", input=f'# Written by `nomad-lite deploy`.\n# Generated from compose.yaml.\njob "{name}" {{\n{groups}}}\n')
+    agent.api().wait("the deployment", f"/v1/job/{name}/deployment", lambda found: found["Status"] == "successful")
     agent.cli("job", "restart", *flags, name)
     steps = agent.api().get(f"/v1/job/{name}/restart")["Record"]["Steps"]
     assert [[step["Group"] for step in steps if step["Batch"] == number + 1] for number in range(len(batches))] == batches

@@ -1516,6 +1516,7 @@ export interface Node {
   LastAllocUpdateIndex: number;
   CreateIndex: number;
   ModifyIndex: number;
+  PlannedDrain: DrainStrategy | null;
 }
 
 export interface NodeDevice {
