@@ -1,7 +1,12 @@
 #pragma once
 // What `deploy` records in the jobs that it registers.
 
+#include <string_view>
+
 namespace nl::model {
+
+/// The prefix with which a job refers to an image stored on the servers.
+inline constexpr std::string_view kImageHost = "images.nomad/";
 
 /// The key of a task's `meta` with the time, in nanoseconds, of the last release that had to start
 /// the task again although its definition was the same.

@@ -85,19 +85,19 @@ bool is_image_tag(std::string_view text) {
 }
 
 std::string ImageRef::str() const {
-    return fmt::format("{}{}/{}@{}", kImageHost, namespace_, name, digest);
+    return fmt::format("{}{}/{}@{}", model::kImageHost, namespace_, name, digest);
 }
 
 Result<ImageRef> parse_image_ref(std::string_view text) {
     const auto halves = strings::split(text, "@", 2);
     const auto parts = strings::split(halves[0], "/", 3);
-    if (!text.starts_with(kImageHost) || halves.size() != 2 || !is_digest(halves[1]) ||
+    if (!text.starts_with(model::kImageHost) || halves.size() != 2 || !is_digest(halves[1]) ||
         parts.size() != 3 || parts[1].empty() || !is_image_name(parts[2])) {
         return fail(
             ErrorCode::InvalidArgument,
             "\"{}\" must have the form {}NAMESPACE/NAME@sha256:DIGEST, without a tag",
             text,
-            kImageHost
+            model::kImageHost
         );
     }
     return ImageRef{std::string(parts[1]), std::string(parts[2]), std::string(halves[1])};

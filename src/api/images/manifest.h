@@ -4,6 +4,7 @@
 
 #include "api/image_call.h"
 #include "base/error.h"
+#include "model/deploy_marks.h"
 
 #include <string>
 #include <string_view>
@@ -11,8 +12,6 @@
 
 namespace nl::api {
 
-/// The prefix with which a job refers to an image stored on the servers.
-inline constexpr std::string_view kImageHost = "images.nomad/";
 /// The prefix of an artifact source that refers to the files of a stored image.
 inline constexpr std::string_view kImageSource = "image::";
 inline constexpr std::string_view kDigestPrefix = "sha256:";

@@ -66,7 +66,7 @@ std::vector<std::string_view> images_of_group(const model::TaskGroup& group) {
     for (const model::Task& task : group.tasks) {
         const auto image = task.config.find("image");
         if (image != task.config.end() && image->second.as_string() != nullptr &&
-            image->second.as_string()->starts_with(kImageHost)) {
+            image->second.as_string()->starts_with(model::kImageHost)) {
             out.emplace_back(*image->second.as_string());
         }
         for (const model::TaskArtifact& artifact : task.artifacts) {

@@ -10,6 +10,7 @@
 #include "api/status.h"
 #include "api/verdicts/conditions.h"
 #include "api/verdicts/run_strips.h"
+#include "server/backups/backup_jobs.h"
 #include "server/verdicts/machine_condition.h"
 #include "server/verdicts/verdicts.h"
 #include "wire/json.h"
@@ -193,6 +194,12 @@ bool may_see_subject(const Context& c, const std::string& ns, const Subject& sub
     return may_see_nodes(c);
 }
 
+/// Each manual backup is a job of its own, but none that the user has written.
+bool is_finished_backup(const Context& c, const Subject& one) {
+    const auto job = one.kind == "job" ? c.state.job(one.namespace_, one.id) : nullptr;
+    return job && job->status == "dead" && !one.verdict.problem && server::is_backup_job(*job);
+}
+
 /// A member may not read nodes, but learns as much of them as `sinfo -R` shows.
 void add_nodes_for_member(const Context& c, std::vector<Subject>& problems) {
     if (!caller_of(c).member || may_see_nodes(c)) {
@@ -214,7 +221,7 @@ Result<Look> query_overview(const Context& c, const std::string& ns, Duration ru
     model::Overview out;
     VisibleVerdicts verdicts(c);
     const auto count = [&](const Subject& one) {
-        if (may_see_subject(c, ns, one)) {
+        if (may_see_subject(c, ns, one) && !is_finished_backup(c, one)) {
             ++(one.kind == "job" ? out.jobs : out.nodes)[one.verdict.word];
             verdicts.shown(one.verdict, one.namespace_);
         }

@@ -30,7 +30,7 @@ std::string resolvable_image(Doc task) {
     const std::string image = config["image"].text();
     const bool is_plain = task["Driver"].text() == "docker" && config["auth"].is_null() &&
                           config["load"].is_null() && !image.contains("${") &&
-                          !image.starts_with(api::kImageHost);
+                          !image.starts_with(model::kImageHost);
     return is_plain ? image : "";
 }
 

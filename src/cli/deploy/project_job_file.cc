@@ -302,7 +302,7 @@ Result<release::ImageVolumes> ProjectJobFile::gather_image_volumes(Doc job, cons
         if (pins.contains(image)) {
             paths = pins.at(image).volumes;
         } else if ((project() != nullptr || (generated_ && is_image_given(context_))) &&
-                   image.starts_with(api::kImageHost)) {
+                   image.starts_with(model::kImageHost)) {
             NL_TRY(const detect::DockerfileInfo declared, inspect_image(api_, image));
             paths = declared.volumes;
         }

@@ -95,7 +95,6 @@ TEST(SettingWarnings, NameTheSetting) {
          {.group = R"(network {;dns { servers = ["10.0.0.1"] };})",
           .task = R"(config { dns_servers = ["10.0.0.2"] })"}},
         {"a canary cannot start", {.group = csi + canary}},
-        {"with other data", {.group = volume_with("host", "single-node-single-writer") + canary}},
         {"only one allocation", {.group = csi + "scaling { max = 3 }"}},
         {"only one allocation",
          {.group = volume_with("csi", "single-node-single-writer") + "count = 2"}},

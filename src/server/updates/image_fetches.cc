@@ -34,7 +34,8 @@ std::set<std::string> fetchable_images(const model::TaskGroup& group) {
                 return !text_at(labels, {model::kImageIdLabel}).empty();
             });
         if (task.driver == "docker" && !image.empty() && !image.contains("${") && !is_pinned &&
-            !task.config.contains("auth") && !task.config.contains("load")) {
+            !image.starts_with(model::kImageHost) && !task.config.contains("auth") &&
+            !task.config.contains("load")) {
             out.insert(image);
         }
     }

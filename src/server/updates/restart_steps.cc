@@ -298,8 +298,9 @@ void RestartRound::replace(model::RestartStep& step, const AllocView& old) {
     const bool is_finished_work = record_.options.method == RestartMethod::Reschedule &&
                                   !old.server_terminal() && !next && watch.requested.empty();
     if (state::is_open_replacement(record)) {
-        if (next && !next->terminal() && has_stayed_healthy(*next, true) &&
-            !model::runs_to_completion(old.job(), old.group())) {
+        // An allocation from before the request replaces another, such as a canary's predecessor.
+        if (next && next->create_index() > record->create_index && !next->terminal() &&
+            has_stayed_healthy(*next, true) && !model::runs_to_completion(old.job(), old.group())) {
             out_.ends.items.push_back({.alloc_id = old.id(), .successor = next->id()});
             out_.needs_evaluation = true;
         }

@@ -245,6 +245,11 @@ private:
                (retry == nullptr || model::is_terminal(retry->status)) && !waits_for_node(failed);
     }
 
+    bool has_update_failed() const {
+        const model::Deployment* failed = failed_release(state_, job_, now_);
+        return failed != nullptr && failed->job_version == job_.version && job_.version > 0;
+    }
+
     bool is_earlier_disk_deleted(const AllocView& alloc) const {
         const auto before = state_.alloc(alloc.details().previous_allocation);
         return before && std::ranges::any_of(before->task_states(), [](const auto& task) {
@@ -280,6 +285,11 @@ private:
                     !advice.empty()) {
                     failure.hint.help += " " + advice;
                 } else if (needs_operator(alloc)) {
+                    if (has_update_failed()) {
+                        failure.hint.help +=
+                            " The last update has failed, so run a corrected version, or go back "
+                            "with \"nomad-lite job rollback{namespace} {job}\".";
+                    }
                     failure.hint.help +=
                         " It is not rescheduled. To start it again: nomad-lite job eval "
                         "-force-reschedule{namespace} {job}";

@@ -296,11 +296,13 @@ def test_what_a_command_does_not_get_is_named(agent, tmp_path, monkeypatch):
     (tmp_path / ".venv/bin/python3").symlink_to("/usr/bin/python3")
     monkeypatch.setenv("VIRTUAL_ENV", str(tmp_path / ".venv"))
     monkeypatch.setenv("WORD", "a=${NOMAD_ALLOC_ID} %{b}")
+    arguments = ("-wait", "-upload", ".", "-env", "PYTHONPATH=deps", "-env", "WORD", "python3 -m solver")
     with open(__file__) as rows:
-        command = start(agent, "-wait", "-upload", ".", "-env", "PYTHONPATH=deps", "-env", "WORD", "python3 -m solver", cwd=tmp_path, stdin=rows)
-    out, said = command.communicate(timeout=DEADLINE)
+        refused = start(agent, *arguments, cwd=tmp_path, stdin=rows)
+    assert "standard input" in refused.communicate(timeout=DEADLINE)[1] and refused.returncode != 0
+    out, said = start(agent, *arguments, cwd=tmp_path, stdin=subprocess.DEVNULL).communicate(timeout=DEADLINE)
     assert out == os.environ["WORD"] + "\n", said
-    assert "it is a virtualenv" in said and "your Python environment" in said and "standard input" in said
+    assert "it is a virtualenv" in said and "your Python environment" in said
 
 
 def test_an_empty_array_is_named(agent, tmp_path):

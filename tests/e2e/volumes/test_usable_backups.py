@@ -144,6 +144,8 @@ def changing(path):
     done = threading.Event()
 
     def write():
+        # A copy is consistent if a busy machine holds up the writer meanwhile.
+        os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), -20)
         # Truncating the file would wait for the disk, and on a busy one a whole copy fits into that wait.
         with open(path, "wb", buffering=0) as file:
             while not done.wait(0.001):

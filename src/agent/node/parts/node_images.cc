@@ -113,7 +113,7 @@ std::string NodeImageRelay::address() const {
 bool NodeImageRelay::concerns(const client::TaskSpec& task) const {
     const std::string image = image_of_task(task);
     return client::has_images(task.driver) &&
-           (image.starts_with(api::kImageHost) || (server_ && image.contains(address() + "/")));
+           (image.starts_with(model::kImageHost) || (server_ && image.contains(address() + "/")));
 }
 
 Result<void> NodeImageRelay::point_to_relay(client::TaskSpec& task) {
