@@ -82,7 +82,7 @@ constexpr DescribedBody kDescribedBodies[] = {
     {"/v1/job/{id}/restart", kNoBody},
     {"/v1/job/{id}/revert",
      "{JobID:string JobVersion:integer EnforcePriorVersion:integer PolicyOverride:boolean "
-     "RestoreValues:boolean}"},
+     "RestoreValues:boolean KeepSecrets:boolean}"},
     {"/v1/job/{id}/run/again",
      "?{Steps:[]string All:boolean Only:boolean DryRun:boolean KeepSucceeded:boolean}"},
     {"/v1/job/{id}/run/cancel", kNoBody},

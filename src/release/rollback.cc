@@ -1,6 +1,7 @@
 #include "release/rollback.h"
 
 #include "base/value_access.h"
+#include "model/deploy_marks.h"
 #include "model/version_values.h"
 
 #include <algorithm>
@@ -23,7 +24,32 @@ std::size_t number_of_content(Value::Map content, std::vector<Value::Map>& known
     return position;
 }
 
+void erase_meta(Value::Map& owner, const char* key) {
+    Value::Map meta = members_of(owner["Meta"]);
+    meta.erase(key);
+    owner["Meta"] = std::move(meta);
+}
+
+Value::Map definition_of(const Value& version) {
+    Value::Map out = release_content(members_of(version));
+    erase_meta(out, model::kValueSetMeta);
+    for (Value& group : *out["TaskGroups"].as_list()) {
+        Value::List tasks;
+        for (const Value& task : list_at(group, {"Tasks"})) {
+            Value::Map fields = members_of(task);
+            erase_meta(fields, model::kValuesMeta);
+            tasks.emplace_back(std::move(fields));
+        }
+        (*group.as_map())["Tasks"] = std::move(tasks);
+    }
+    return out;
+}
+
 }  // namespace
+
+bool have_same_definition(const Value& one, const Value& other) {
+    return definition_of(one) == definition_of(other);
+}
 
 Value::Map release_content(const Value::Map& version) {
     Value::Map out = version;
@@ -63,9 +89,7 @@ std::vector<VersionFacts> describe_versions(const Value::List& versions) {
             });
         Value::Map content = release_content(members_of(version));
         Value::Map definition = content;
-        Value::Map meta = members_of(value_or_null_at(version, {"Meta"}));
-        meta.erase(model::kValueSetMeta);
-        definition["Meta"] = std::move(meta);
+        erase_meta(definition, model::kValueSetMeta);
         out.push_back(
             {.number = int_at(version, {"Version"}),
              .has_worked =

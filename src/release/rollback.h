@@ -32,6 +32,9 @@ struct RollbackPlan {
 /// Scaling, stopping and reverting also create versions. They are equal in this form.
 Value::Map release_content(const Value::Map& version);
 
+/// Returns true if two versions differ only in their counts, and in the values that they import.
+bool have_same_definition(const Value& one, const Value& other);
+
 /// `versions` are jobs in the API's form.
 std::vector<VersionFacts> describe_versions(const Value::List& versions);
 

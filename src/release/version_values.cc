@@ -113,6 +113,35 @@ std::vector<std::string> differing_items(const StringMap& one, const StringMap& 
     return {names.begin(), names.end()};
 }
 
+std::vector<std::string> changed_secrets(const StringMap& current, const StringMap& earlier) {
+    std::vector<std::string> names = differing_items(current, earlier);
+    std::erase_if(names, [&](const std::string& name) {
+        return !current.contains(name) || !earlier.contains(name) ||
+               !(compose::looks_secret(name, current.at(name)) ||
+                 compose::looks_secret(name, earlier.at(name)));
+    });
+    return names;
+}
+
+StringMap with_current_items(
+    StringMap earlier, const StringMap& current, const std::vector<std::string>& names
+) {
+    StringMap record = read_import_record(earlier);
+    const StringMap current_record = read_import_record(current);
+    for (const std::string& name : names) {
+        earlier[name] = current.at(name);
+        for (const std::string& key : {name, name + kSetByUser}) {
+            record.erase(key);
+            if (current_record.contains(key)) {
+                record[key] = current_record.at(key);
+            }
+        }
+        copy_sources(current_record, name, record);
+    }
+    earlier[compose::kImportedItems] = write_import_record(record);
+    return earlier;
+}
+
 bool has_import_record(const StringMap& stored) {
     return !read_import_record(stored).empty();
 }

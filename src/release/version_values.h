@@ -40,6 +40,14 @@ bool has_user_value(const StringMap& stored, const std::string& name);
 /// Returns the names whose values differ, or that only one side has. The record is left out.
 std::vector<std::string> differing_items(const StringMap& one, const StringMap& other);
 
+/// Returns the names that look secret, and whose values in `current` and `earlier` differ.
+std::vector<std::string> changed_secrets(const StringMap& current, const StringMap& earlier);
+
+/// Returns the `earlier` variable with the items `names`, and their history, from `current`.
+StringMap with_current_items(
+    StringMap earlier, const StringMap& current, const std::vector<std::string>& names
+);
+
 /// Returns true if a value set can take effect, which needs the record of an earlier import.
 bool has_import_record(const StringMap& stored);
 

@@ -544,6 +544,8 @@ struct VersionRequest {
     bool stable = false;
     /// A revert also returns to the values that `deploy` imported for the version.
     bool restore_values = false;
+    /// Those that look secret stay current nevertheless.
+    bool keep_secrets = false;
     NL_FIELDS(
         VersionRequest,
         (1, job_id),
@@ -551,7 +553,8 @@ struct VersionRequest {
         (3, enforce_prior_version),
         (4, policy_override),
         (5, stable),
-        (6, restore_values)
+        (6, restore_values),
+        (7, keep_secrets)
     )
 };
 
@@ -609,6 +612,9 @@ Outcome revert_job(
     job.stable = false;
     release::keep_added_volumes(job, *current);
     choose_reverted_values(job, *current, body.restore_values, context);
+    if (body.keep_secrets) {
+        NL_TRY(command.values, keep_current_secrets(job, *current, context));
+    }
     NL_TRY(const auto& admitted, admit_job(job, current.get(), body.policy_override, context));
     job.submit_time = context.wall.unix_ns;
     job.nomad_token_id = submitter(context);

@@ -162,6 +162,21 @@ void choose_reverted_values(
     }
 }
 
+Result<Box<state::VariableRow>> keep_current_secrets(
+    model::Job& job, const model::Job& current, const Context& context
+) {
+    Box<state::VariableRow> out;
+    if (job.multiregion || server::value_set_of(context.state, job) == nullptr) {
+        return out;
+    }
+    NL_TRY(const StringMap now, items_of_version(current, context));
+    NL_TRY(const StringMap then, items_of_version(job, context));
+    if (const auto secrets = release::changed_secrets(now, then); !secrets.empty()) {
+        NL_TRY(out, seal_value_set(job, release::with_current_items(then, now, secrets), context));
+    }
+    return out;
+}
+
 Outcome value_changes(const Request& request, const PathValues& path, const Context& context) {
     const std::string ns = namespace_of(request);
     const auto current = context.state.job(ns, path[0]);
@@ -181,17 +196,20 @@ Outcome value_changes(const Request& request, const PathValues& path, const Cont
     }
     const bool has_values = server::value_set_of(context.state, *version) != nullptr;
     std::vector<std::string> names;
+    std::vector<std::string> secrets;
     if (has_values) {
         NL_TRY(const StringMap now, items_of_version(*current, context));
         NL_TRY(const StringMap then, items_of_version(*version, context));
         // An item that only later versions have is not read by this one.
         names = release::differing_items(now, then);
         std::erase_if(names, [&](const std::string& name) { return !then.contains(name); });
+        secrets = release::changed_secrets(now, then);
     }
     return json_response(wire::write_json(Value::Map{
         {"Supported", !current->multiregion},
         {"HasValues", has_values},
-        {"Changed", Value::List(names.begin(), names.end())}
+        {"Changed", Value::List(names.begin(), names.end())},
+        {"Secrets", Value::List(secrets.begin(), secrets.end())}
     }));
 }
 

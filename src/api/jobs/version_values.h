@@ -21,6 +21,12 @@ void choose_reverted_values(
     model::Job& job, const model::Job& current, bool restores_values, const Context& context
 );
 
+/// Gives the reverted `job` a set in which the values that look secret are those of `current`, and
+/// returns it if any differ. Errors: Unavailable without the root key.
+Result<Box<state::VariableRow>> keep_current_secrets(
+    model::Job& job, const model::Job& current, const Context& context
+);
+
 /// Handles GET /v1/job/ID/value-changes.
 Outcome value_changes(const Request& request, const PathValues& path, const Context& context);
 

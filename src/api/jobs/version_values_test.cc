@@ -66,7 +66,7 @@ TEST(VersionValues, OnlyARollbackRestoresThem) {
     ASSERT_EQ(rig.deploy("second", 2).status, 200);
     EXPECT_EQ(
         rig.ask("GET", "/v1/job/web/value-changes?version=0").body,
-        R"({"Changed":["KEY"],"HasValues":true,"Supported":true})"
+        R"({"Changed":["KEY"],"HasValues":true,"Secrets":["KEY"],"Supported":true})"
     );
     EXPECT_EQ(rig.ask("GET", "/v1/job/web/value-changes?version=x").status, 400);
     ASSERT_EQ(rig.revert(0).status, 200);
@@ -74,6 +74,16 @@ TEST(VersionValues, OnlyARollbackRestoresThem) {
     ASSERT_EQ(rig.deploy("", 3).status, 200);
     EXPECT_EQ(rig.key(), "second") << "a registration without values keeps the current ones";
     ASSERT_EQ(rig.revert(0, ",\"RestoreValues\":true").status, 200);
+    EXPECT_EQ(rig.key(), "first");
+}
+
+TEST(VersionValues, ARollbackCanKeepThoseThatLookSecret) {
+    ValuesRig rig;
+    ASSERT_EQ(rig.deploy("second", 2).status, 200);
+    ASSERT_EQ(rig.revert(0, R"(,"RestoreValues":true,"KeepSecrets":true)").status, 200);
+    EXPECT_EQ(rig.key(), "second");
+    EXPECT_EQ(rig.context().state.job("default", "web")->priority, 1);
+    ASSERT_EQ(rig.revert(0, R"(,"RestoreValues":true)").status, 200);
     EXPECT_EQ(rig.key(), "first");
 }
 

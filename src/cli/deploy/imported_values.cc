@@ -82,6 +82,26 @@ std::set<std::string> values_marked_since(const Value::List& versions, Doc targe
     return names;
 }
 
+/// Returns null if `version` has no values of its own, or the token may not compare them.
+Result<Value> value_changes_of(Api& api, Doc version) {
+    return has_value_set(version) ? api.find_if_allowed(
+                                        {"job", version["ID"].text(), "value-changes"},
+                                        {{"version", version["Version"].integer_text()}}
+                                    )
+                                  : Value();
+}
+
+std::set<std::string> restored_names(Doc changes, RevertedValues values) {
+    std::set<std::string> out;
+    for (const Value& name : changes["Changed"].list()) {
+        const bool is_secret = std::ranges::contains(changes["Secrets"].list(), name);
+        if (values == RevertedValues::Restored || (values != RevertedValues::Kept && !is_secret)) {
+            out.insert(Doc(name).text());
+        }
+    }
+    return out;
+}
+
 }  // namespace
 
 Result<StringMap> read_local_values(
@@ -223,7 +243,7 @@ void settle_values(Api& api, const std::string& job) {
 }
 
 Result<std::string> announce_value_changes(
-    const Context& context, Api& api, Doc history, std::int64_t version, bool restores
+    const Context& context, Api& api, Doc history, std::int64_t version, RevertedValues values
 ) {
     const Value::List& versions = history["Versions"].list();
     const auto target =
@@ -232,43 +252,37 @@ Result<std::string> announce_value_changes(
         return "";
     }
     const std::string job = Doc(*target)["ID"].text();
-    NL_TRY(
-        const Value changes,
-        has_value_set(*target)
-            ? api.find_if_allowed(
-                  {"job", job, "value-changes"}, {{"version", std::to_string(version)}}
-              )
-            : Value()
-    );
+    NL_TRY(const Value changes, value_changes_of(api, *target));
     const bool has_values = Doc(changes)["HasValues"].flag();
     std::set<std::string> names =
         has_values ? std::set<std::string>() : values_marked_since(versions, *target);
     for (const Doc name : Doc(changes)["Changed"].list()) {
         names.insert(name.text());
     }
+    const std::set<std::string> restored = restored_names(changes, values);
+    std::erase_if(names, [&](const std::string& name) { return restored.contains(name); });
+    if (!restored.empty()) {
+        context.ui().warn(fmt::format(
+            "The values of {} return to those of version {}.", fmt::join(restored, ", "), version
+        ));
+    }
     if (names.empty()) {
         return "";
     }
-    if (has_values && restores) {
-        context.ui().warn(fmt::format(
-            "The values of {} return to those of version {}.", fmt::join(names, ", "), version
-        ));
-        // By the time that this is read, -keep-values would keep the restored values.
-        return fmt::format(
-            "If you have rotated one of {} since version {}, set it again: nomad-lite var set "
-            "nomad/jobs/{} NAME=VALUE. A rollback with -keep-values avoids that.",
-            fmt::join(names, ", "),
-            version,
-            job
-        );
-    }
     return fmt::format(
-        "The values of {} that were deployed after version {} stay. To change one: nomad-lite var "
-        "set nomad/jobs/{} NAME=VALUE",
+        "The values of {} that were deployed after version {} stay{}. To change one: nomad-lite "
+        "var set nomad/jobs/{} NAME=VALUE",
         fmt::join(names, ", "),
         version,
+        has_values && values != RevertedValues::Kept ? ", because they look secret" : "",
         job
     );
+}
+
+Result<bool> may_change_values(Api& api, Doc version, RevertedValues values) {
+    NL_TRY(const Value changes, value_changes_of(api, version));
+    return (changes.is_null() && has_value_set(version)) ||
+           !restored_names(changes, values).empty();
 }
 
 }  // namespace nl::cli

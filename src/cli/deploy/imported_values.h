@@ -2,6 +2,7 @@
 // Reads a compose project's env files and secrets, and stores them as release/values.h plans.
 
 #include "cli/context.h"
+#include "cli/job/job_revert.h"
 #include "compose/import.h"
 #include "release/values.h"
 
@@ -50,11 +51,14 @@ bool has_value_set(Doc version);
 /// while no version without a value set runs. A failure is harmless while the job exists.
 void settle_values(Api& api, const std::string& job);
 
-/// Call it before a revert to `version`. It names the values that a revert which `restores` them
+/// Call it before a revert to `version`. It names the values that the revert
 /// will change, and returns the advice to print last; empty if no value differs. `history` is the
 /// list of the job's versions, or null.
 Result<std::string> announce_value_changes(
-    const Context& context, Api& api, Doc history, std::int64_t version, bool restores
+    const Context& context, Api& api, Doc history, std::int64_t version, RevertedValues values
 );
+
+/// Returns true unless it is known that a revert to `version` leaves every value as it is.
+Result<bool> may_change_values(Api& api, Doc version, RevertedValues values);
 
 }  // namespace nl::cli

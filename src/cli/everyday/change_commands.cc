@@ -210,7 +210,8 @@ void add_change_commands(Registry& registry) {
         .help(
             "Returns all services of a job to an earlier version, as `job rollback` does. The job "
             "defaults to this directory's project. It also restores the values that `deploy` "
-            "imported for that version. Its data and the values from `var set` stay as they are."
+            "imported for that version, unless they look secret. Its data and the values from `var "
+            "set` stay as they are."
         )
         .example("rollback")
         .example("rollback shop 4")

@@ -80,13 +80,19 @@ Result<int> run_start(Context& context, Api& api) {
     // A job stopped before anything else was kept is started as it was.
     Value::Map again = Doc(wanted == nullptr ? versions[0] : *wanted).map();
     again.insert_or_assign("Stop", false);
-    NL_TRY_VOID(check_released_images_exist(context, api, wanted == nullptr ? versions[0] : *wanted, ""));
-    const Query version{{"version", Doc(wanted == nullptr ? versions[0] : *wanted)["Version"].text()}};
+    NL_TRY_VOID(
+        check_released_images_exist(context, api, wanted == nullptr ? versions[0] : *wanted, "")
+    );
+    const Query version{
+        {"version", Doc(wanted == nullptr ? versions[0] : *wanted)["Version"].text()}
+    };
     NL_TRY(Value submission, api.find_if_allowed({"job", job.id, "submission"}, version));
     Value::Map request{{"Job", again}, {"Submission", std::move(submission)}};
     // A batch job that was interrupted goes on where it was. One that had finished runs again.
     if (Doc(versions[0])["Type"].text() == "batch") {
-        NL_TRY(const Value items, api.find_if_allowed({"job", job.id, "items"}, {{"summary", "true"}}));
+        NL_TRY(
+            const Value items, api.find_if_allowed({"job", job.id, "items"}, {{"summary", "true"}})
+        );
         const Doc last(items);
         const std::string status = last["Status"].text();
         // A failed workflow has stopped items too: those of the steps that it did not reach.
@@ -119,7 +125,8 @@ Result<int> run_dispatch(Context& context) {
     for (const std::string& pair : context.flags().list("meta")) {
         const auto equals = pair.find('=');
         if (equals == std::string::npos) {
-            return context.usage_error(fmt::format("flag -meta must be key=value, not \"{}\"", pair));
+            return context.usage_error(fmt::format("flag -meta must be key=value, not \"{}\"", pair)
+            );
         }
         meta.insert_or_assign(pair.substr(0, equals), pair.substr(equals + 1));
     }
@@ -221,10 +228,16 @@ Result<int> run_force(Context& context, Api& api) {
 }
 
 Result<void> check_images_of_added_instances(
-    const Context& context, Api& api, const std::string& job, const std::string& group, std::int64_t count
+    const Context& context,
+    Api& api,
+    const std::string& job,
+    const std::string& group,
+    std::int64_t count
 ) {
     NL_TRY_OR(
-        const Value history, api.find_if_allowed({"job", job, "versions"}), "Error retrieving job versions"
+        const Value history,
+        api.find_if_allowed({"job", job, "versions"}),
+        "Error retrieving job versions"
     );
     const Value::List& versions = Doc(history)["Versions"].list();
     if (versions.empty() || Doc(versions[0])["Stop"].flag() ||
@@ -232,7 +245,8 @@ Result<void> check_images_of_added_instances(
         return {};
     }
     // After a failed update, the added instances run the last stable version.
-    const auto stable = std::ranges::find_if(versions, [](Doc one) { return one["Stable"].flag(); });
+    const auto stable =
+        std::ranges::find_if(versions, [](Doc one) { return one["Stable"].flag(); });
     NL_TRY(
         const Value deployment,
         stable == versions.begin() || stable == versions.end()
@@ -362,14 +376,15 @@ Result<int> revert_to_version(
         target = one["Version"].integer() == version ? one : target;
     }
     NL_TRY_VOID(check_pinned_images_exist(context, api, target, current));
-    const bool restores = values == RevertedValues::Restored;
+    const bool restores = values != RevertedValues::Kept;
     NL_TRY(
-        const std::string warning, announce_value_changes(context, api, history, version, restores)
+        const std::string warning, announce_value_changes(context, api, history, version, values)
     );
     Value::Map request{{"JobID", job}, {"JobVersion", version}};
     // A token may revert without reading the versions.
     if (restores && (target.is_null() || has_value_set(target))) {
         request["RestoreValues"] = true;
+        request["KeepSecrets"] = values == RevertedValues::RestoredExceptSecrets;
     }
     NL_TRY_OR(
         const Value answer,
@@ -412,15 +427,21 @@ void add_job_change_commands(Registry& registry) {
     registry.add("job dispatch", "Start an instance of a parameterized job", run_dispatch)
         .usage("[options] <parameterized job> [<file>|-]")
         .arguments(1, 2, "one or two arguments: <parameterized job> [<file>|-]")
-        .help("Dispatches an instance with the given payload and metadata, and monitors it until it is placed."
+        .help(
+            "Dispatches an instance with the given payload and metadata, and monitors it until it "
+            "is placed."
         )
         .example("job dispatch -meta customer=42 report input.json")
         .list_flag("meta", "Metadata for the instance, as key=value.")
-        .text_flag("idempotency-token", "Do not dispatch if an instance with this token already exists.")
+        .text_flag(
+            "idempotency-token", "Do not dispatch if an instance with this token already exists."
+        )
         .text_flag("id-prefix-template", "A prefix for the instance's ID.")
         .integer_flag("priority", "The instance's priority.")
         .flag(policy_override_flag())
-        .bool_flag("wait", "Wait for the instance to finish, print its output and exit with its exit code.")
+        .bool_flag(
+            "wait", "Wait for the instance to finish, print its output and exit with its exit code."
+        )
         .flag(page_flag())
         .flag(detach_flag())
         .flag(verbose_flag());

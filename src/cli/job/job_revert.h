@@ -8,7 +8,7 @@
 namespace nl::cli {
 
 /// What becomes of the values that `deploy` has imported.
-enum class RevertedValues : unsigned char { Kept, Restored };
+enum class RevertedValues : unsigned char { Kept, RestoredExceptSecrets, Restored };
 
 /// Registers the version with the number or tag `wanted` again, and follows it. Returns the exit
 /// code. The command needs the flags of `job revert`.

@@ -2,17 +2,20 @@
 #include "base/shell_quote.h"
 #include "cli/acl/policy_override.h"
 #include "cli/context.h"
+#include "cli/deploy/imported_values.h"
 #include "cli/deploy/project_selection.h"
 #include "cli/everyday/target.h"
 #include "cli/job/job_revert.h"
 #include "cli/requests/lookup.h"
 #include "release/rollback.h"
 
+#include <algorithm>
+
 namespace nl::cli {
 namespace {
 
 /// Returns false if the user declines.
-bool confirm_second_rollback(
+Result<bool> confirm_second_rollback(
     const Context& context, const FoundJob& job, const release::RollbackPlan& plan
 ) {
     const std::string further =
@@ -33,15 +36,46 @@ bool confirm_second_rollback(
         plan.target.value_or(0),
         further
     ));
-    const bool asks =
-        context.env().in_is_terminal && context.env().out_is_terminal && !context.on("yes");
-    return !asks ||
+    if (!context.on("yes") && !(context.env().in_is_terminal && context.env().out_is_terminal)) {
+        return failure("Nothing was changed. To reinstall that release, pass -yes.");
+    }
+    return context.on("yes") ||
            !context.declined(
                fmt::format("Reinstall version {}?", plan.target.value_or(0)), "Nothing was changed."
            );
 }
 
+/// The last release may have changed only values that stay, so that the fault is in an earlier one.
+Result<void> check_rollback_has_effect(
+    const Context& context, Api& api, Doc versions, std::int64_t number, RevertedValues values
+) {
+    const Value& target = *std::ranges::find(versions.list(), number, [](Doc one) {
+        return one["Version"].integer();
+    });
+    if (!release::have_same_definition(versions.list().front(), target)) {
+        return {};
+    }
+    NL_TRY(const bool has_effect, may_change_values(api, target, values));
+    if (has_effect) {
+        return {};
+    }
+    return failure(
+        "Nothing was changed, because version {} differs from the current one only in values that "
+        "would stay. Pass an earlier version from `{} job history`, or -restore-secrets to return "
+        "to all of its values.",
+        number,
+        context.program()
+    );
+}
+
 Result<int> run_job_rollback(Context& context, Api& api) {
+    if (context.on("keep-values") && context.on("restore-secrets")) {
+        return failure("-keep-values and -restore-secrets contradict each other. Pass only one.");
+    }
+    const RevertedValues values = context.on("keep-values") ? RevertedValues::Kept
+                                  : context.on("restore-secrets")
+                                      ? RevertedValues::Restored
+                                      : RevertedValues::RestoredExceptSecrets;
     NL_TRY(
         const std::string name,
         TargetResolver(context, api).job_in_environment(context.argument(0), {.changes_job = true})
@@ -65,8 +99,12 @@ Result<int> run_job_rollback(Context& context, Api& api) {
                 context.program()
             );
         }
-        if (plan.returned_to && !confirm_second_rollback(context, job, plan)) {
-            return 1;
+        NL_TRY_VOID(check_rollback_has_effect(context, api, versions, *plan.target, values));
+        if (plan.returned_to) {
+            NL_TRY(const bool is_confirmed, confirm_second_rollback(context, job, plan));
+            if (!is_confirmed) {
+                return 1;
+            }
         }
         target = std::to_string(*plan.target);
         context.line(
@@ -76,13 +114,7 @@ Result<int> run_job_rollback(Context& context, Api& api) {
             target
         );
     }
-    return revert_to_version(
-        context,
-        api,
-        job.id,
-        target,
-        context.on("keep-values") ? RevertedValues::Kept : RevertedValues::Restored
-    );
+    return revert_to_version(context, api, job.id, target, values);
 }
 
 }  // namespace
@@ -94,12 +126,15 @@ void add_job_rollback_commands(Registry& registry) {
         .help(
             "Reverts a job to the given version, or else to the most recent one that was healthy "
             "and differs from the current one in more than its counts. That version's counts are "
-            "restored too, and so are the values that `deploy` imported for it. Values from `var "
-            "set` stay."
+            "restored too, and so are the values that `deploy` imported for it. Values that look "
+            "secret stay, and so do those from `var set`."
         )
         .example("job rollback web")
-        .bool_flag("keep-values", "Keep the current values, such as a password that was rotated.")
-        .bool_flag("yes", "Do not ask before undoing an earlier rollback.")
+        .bool_flag("keep-values", "Keep all current values.")
+        .bool_flag(
+            "restore-secrets", "Also restore the values that look secret, such as passwords."
+        )
+        .bool_flag("yes", "Undo an earlier rollback without asking. A script must pass this.")
         .flag(environment_flag())
         .flag(policy_override_flag())
         .flag(detach_flag())

@@ -187,7 +187,6 @@ def test_a_rollback_returns_to_the_values_of_its_version(project):
     project.run("var", "set", "-detach", f"nomad/jobs/{project.job}", "KEY=rotated")
     said = project.run("rollback")
     assert "The values of TAG, VALUE return" in said and "second-secret" not in said
-    assert f"var set nomad/jobs/{project.job} NAME=VALUE" in said
     until("the first values", lambda: project.serving(project.job) == {"app 1 one"})
     assert (stored()["VALUE"], stored()["KEY"]) == ("one", "rotated")
     keyboard, terminal = pty.openpty()
@@ -195,12 +194,36 @@ def test_a_rollback_returns_to_the_values_of_its_version(project):
     machine = project.host.machine
     declined = subprocess.run([*machine.before, BINARY, "rollback"], cwd=project.directory, env=machine.environment, stdin=terminal, stdout=terminal, check=False)
     assert declined.returncode == 1 and b"Reinstall version" in os.read(keyboard, 4096)
-    said = project.run("rollback", "-keep-values", "-detach")
+    assert "pass -yes" in project.run("rollback", code=1)
+    said = project.run("rollback", "-keep-values", "-detach", "-yes")
     assert "would reinstall" in said and "VALUE that were deployed" in said and stored()["VALUE"] == "one"
     assert "Deployed By" in project.run("job", "history", project.job)
     assert len(project.value_sets()) == 3
     project.run("job", "stop", "-detach", "-purge", project.job)
     assert not project.value_sets()
+
+
+def test_a_rollback_keeps_a_rotated_password(project):
+    def deploy(value, password):
+        project.write({".env": f"TAG=1\nVALUE={value}\nPASSWORD={password}\n"})
+        project.run("deploy")
+
+    def stored():
+        items = project.api(f"/v1/var/nomad/jobs/{project.job}")["Items"]
+        return items["VALUE"], items["PASSWORD"]
+    project.write({".env": "TAG=1\n"}, web=WEB)
+    deploy("good", "leaked")
+    deploy("bad", "leaked")
+    deploy("bad", "rotated")
+    assert "-restore-secrets" in project.run("rollback", code=1)
+    said = project.run("rollback", project.job, "0")
+    assert "The values of VALUE return" in said and "PASSWORD that were deployed after version 0 stay" in said and "rotated" not in said
+    until("the first value", lambda: project.serving(project.job) == {"app 1 good"})
+    assert stored() == ("good", "rotated")
+    deploy("better", "rotated")
+    assert stored() == ("better", "rotated")
+    project.run("rollback", "-restore-secrets", project.job, "0")
+    assert stored() == ("good", "leaked")
 
 
 def test_a_value_that_var_set_has_replaced_never_returns(project):
