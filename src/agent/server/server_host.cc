@@ -7,6 +7,23 @@
 #include <utility>
 
 namespace nl::agent {
+namespace {
+
+/// Expects the one name that all servers' certificates have, whichever role a caller asks for.
+class PeersWithoutRoles final : public io::PeerClient {
+public:
+    explicit PeersWithoutRoles(std::unique_ptr<io::PeerClient> peers) : peers_(std::move(peers)) {}
+
+    std::shared_ptr<io::ClientCall> call(Request request, Handlers handlers) override {
+        request.expected_name.clear();
+        return peers_->call(std::move(request), std::move(handlers));
+    }
+
+private:
+    std::unique_ptr<io::PeerClient> peers_;
+};
+
+}  // namespace
 
 ServerHost::ServerHost(
     ServerOptions options,
@@ -129,6 +146,9 @@ Result<std::unique_ptr<ServerHost>> ServerHost::create(ServerOptions options) {
         )
     );
     NL_TRY(auto peers, io::PeerClient::create(options.tls));
+    if (!options.certificates_name_roles) {
+        peers = std::make_unique<PeersWithoutRoles>(std::move(peers));
+    }
     std::unique_ptr<ServerHost> host(new ServerHost(
         std::move(options), id, std::move(keyring), std::move(admission), std::move(peers)
     ));

@@ -19,7 +19,6 @@ struct PeerTransport::Shared {
     Options options;
     /// Null without TLS.
     std::shared_ptr<peer::TlsIdentity> tls;
-    /// False if the certificates are not `live`, in which case only gRPC is used.
     std::unique_ptr<GrpcTransport> grpc;
 
     std::atomic<std::uint64_t> sent{0};
