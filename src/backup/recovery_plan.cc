@@ -118,11 +118,13 @@ public:
         return series;
     }
 
-    /// Returns true if the volume's next archive does not build on an earlier one.
+    /// Returns true if the volume's next archive does not build on an earlier one. An archive that
+    /// ended sooner was abandoned, and is not the next.
     bool is_followed_by_gap(const WalArchive& archive) const {
         const WalArchive* next = nullptr;
         for (const WalArchive& one : archives_) {
             if (one.series == archive.series && one.start_time > archive.start_time &&
+                one.end_time >= archive.end_time &&
                 (next == nullptr || one.start_time < next->start_time)) {
                 next = &one;
             }
