@@ -574,7 +574,7 @@ private:
             return failure(
                 "{}{}. If the volume holds only logs or uploads, accept such backups with `volume "
                 "backup -file-by-file {}`",
-                api::kInconsistentBackupError,
+                model::kInconsistentBackupError,
                 report_.warning,
                 permit_.order.name
             );

@@ -44,6 +44,13 @@ inline bool is_unrestorable_backup(std::string_view error) {
     return error.starts_with(kUnrestorableBackupPrefix);
 }
 
+/// Begins the error of a backup that would have succeeded with `volume backup -file-by-file`.
+inline constexpr std::string_view kInconsistentBackupError = "the stored backup is inconsistent: ";
+
+inline bool is_inconsistent_backup(std::string_view error) {
+    return error.starts_with(kInconsistentBackupError);
+}
+
 /// The error that a backup task reports for an empty volume below feature level 10.
 inline constexpr std::string_view kEmptyVolumeError =
     "the volume is empty: there is nothing to back up";

@@ -327,7 +327,7 @@ Result<void> BackupRun::back_up_volume(const server::BackupVolume& volume, const
     NL_TRY(const auto after, api::backup_status(context(), volume));
     NL_TRY(auto known, api::backup_record(context(), repository));
     if (const std::string& error = known.series[volume.series].error;
-        model::is_unrestorable_backup(error) || error.starts_with(api::kInconsistentBackupError)) {
+        model::is_unrestorable_backup(error) || model::is_inconsistent_backup(error)) {
         return fail(ErrorCode::Unavailable, "{}", error);
     }
     if (const std::string& damage = known.series[volume.series].damage; !damage.empty()) {

@@ -153,7 +153,7 @@ void add_unusable_backup(
         add("/backup", series.error, "Let PostgreSQL make the backups: " + advice);
     } else if (is_expected && advice.empty() && !series.file_by_file &&
                lacks_consistency_and_dump(volume, series, context) &&
-               (series.error.empty() || series.error.starts_with(kInconsistentBackupError))) {
+               (series.error.empty() || model::is_inconsistent_backup(series.error))) {
         add("/inconsistent",
             "its last backup is inconsistent: " + series.warning,
             fmt::format(

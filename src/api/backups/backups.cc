@@ -18,6 +18,7 @@
 #include "base/strings.h"
 #include "base/value_access.h"
 #include "model/csi.h"
+#include "model/stored_phrases.h"
 #include "server/backups/backup_databases.h"
 #include "server/backups/backup_jobs.h"
 #include "server/runs/periodic.h"
@@ -667,7 +668,7 @@ Outcome change_backup_settings(
         [id = volume.series, accepts = bool_member(body, "FileByFile")](BackupRecord& record) {
             BackupSeries& series = record.series[id];
             series.file_by_file = accepts;
-            if (accepts && series.error.starts_with(kInconsistentBackupError)) {
+            if (accepts && model::is_inconsistent_backup(series.error)) {
                 series.error.clear();
             }
         },

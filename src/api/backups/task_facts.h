@@ -13,8 +13,6 @@ namespace nl::api {
 
 /// Begins the last line of a restore that has skipped WAL archives.
 inline constexpr std::string_view kSkippedArchivesWarning = "Warning: the restore has skipped ";
-/// Begins the error of a backup that would have succeeded with `volume backup -file-by-file`.
-inline constexpr std::string_view kInconsistentBackupError = "the stored backup is inconsistent: ";
 /// Begins the line with which an export task says that its files can be downloaded.
 inline constexpr std::string_view kExportReadyPrefix = "Read from backup ";
 /// In the directory of a task: the files that it has restored, and for an export an empty file that

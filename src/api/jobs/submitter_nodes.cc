@@ -136,11 +136,12 @@ void add_fault_reason(const model::Node& node, const Context& context, model::Su
         }
         if (!has_own_reason) {
             out.ineligible_reason += out.ineligible_reason.empty() ? "" : "; ";
-            // Only formats text: `sinfo -R` has room for 20 characters.
             std::string_view reason = problem.message;
             for (const std::string_view start : {"The health check fails: ", "The file system "}) {
+                // Only formats text: `sinfo -R` has room for 20 characters.
                 reason.remove_prefix(reason.starts_with(start) ? start.size() : 0);
             }
+            // Only formats text: the first sentence names the fault.
             out.ineligible_reason += reason.substr(0, reason.find(". "));
         }
         out.ineligible = out.ineligible || is_check;
