@@ -26,7 +26,7 @@ IGNORING = {"node meta read", "operator autopilot get-config", "operator autopil
 # These requests change nothing, although they have a body.
 READS = re.compile(r"/v1/(search|jobs/parse|validate/job|job/[^/]+/plan)\b")
 TASK = 'driver = "raw_exec"\n config {\n command = "/bin/sh"\n args = ["-c", "echo ready; exec sleep 600"]\n}\n'
-JOB = 'job "shop" {\n' + "".join(f'group "{name}" {{\n task "{name}" {{\n{TASK}}}\n}}\n' for name in ("web", SURPLUS)) + "}\n"
+JOB = 'job "shop" {\n' + "".join(f'group "{name}" {{\n task "{name}" {{\n{TASK}}}\n}}\n' for name in ("web", SURPLUS, "third")) + "}\n"
 
 
 @dataclass
@@ -91,7 +91,7 @@ class Lab:
         (directory / "shop.hcl").write_text(JOB)
         agent.cli("job", "run", "-detach", str(directory / "shop.hcl"))
         agent.cli("var", "put", "app/db", "key=value", "other=value")
-        until("the output of both tasks", lambda: agent.cli("job", "logs", "shop").stdout.count("ready") == 2)
+        until("the output of all tasks", lambda: agent.cli("job", "logs", "shop").stdout.count("ready") == 3)
         alloc = next(one for one in agent.api().get("/v1/job/shop/allocations") if one["TaskGroup"] == "web")
         self.names = {"job": "shop", "job_id": "shop", "identifier": "shop", "group": "web", "service": "web", "task": "web", "allocation": alloc["ID"],
                       "node": alloc["NodeID"], "node_id": alloc["NodeID"], "evaluation": alloc["EvalID"], "namespace": "default", "node-pool": "default"}

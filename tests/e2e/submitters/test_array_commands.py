@@ -148,8 +148,8 @@ def test_a_change_that_needs_a_new_run_announces_its_pause_and_items_can_be_canc
 
 def test_inputs_that_are_fixed_too_early_are_mentioned(lab):
     first = lab.detach("one", f"'{UNTIL_GO}'")
-    second = job(lab, f"submit -here -after {first} -each '*.csv' false")
-    assert f"job wait {first}" in second.stderr
+    assert f"job wait {first}" in job(lab, f"submit -here -after {first} -each '*.csv' false", code=1).stderr
+    second = job(lab, f"submit -here -after {first} -inputs-complete -each '*.csv' false")
     assert f"job wait {first}" in job(lab, f"submit -dry-run -after {first} -upload . true").stderr
     lab.sh("one", "touch go d.csv")
     job(lab, f"wait {second.stdout.strip()}", code=1)

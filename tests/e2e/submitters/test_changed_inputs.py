@@ -247,13 +247,15 @@ def test_every_command_finds_a_job_by_its_name_or_as_the_last(project):
     results = {line.split()[0]: line.split()[-1] for line in project.cli("job", "status").stdout.splitlines()}
     assert (results["ID"], results[good], results[bad]) == ("Result", "succeeded", "failed")
 
-    other = project.submit("-here", "-name", "good", "-each-value", "x", "exec sleep 1000 # {}").stdout.strip()
+    first, other = (project.submit("-here", "-name", "good", "-each-value", "x", "exec sleep 1000 # {}").stdout.strip() for _ in range(2))
     for words in (("job", "stop", "-yes", "good"), ("job", "submit", "-resume", "good"), ("job", "submit", "-here", "-after", "good", "true")):
         refusal = project.cli(*words, code=1).stderr
-        assert good in refusal and other in refusal
+        assert first in refusal and other in refusal
     assert not project.agent.api().get(f"/v1/job/{other}")["Stop"]
     project.cli("stop", "-yes", "last")
     assert project.agent.api().get(f"/v1/job/{other}")["Stop"]
+    project.cli("job", "stop", "-yes", "good")
+    assert project.agent.api().get(f"/v1/job/{first}")["Stop"]
 
 
 def test_a_resumed_job_becomes_the_last(project):
