@@ -35,7 +35,7 @@ Result<void> check_inputs_are_complete(
     const bool has_patterns = source.flag == "each";
     const bool has_predecessors =
         resumed != nullptr || context.flags().given("after") || context.flags().given("after-any");
-    if (!has_predecessors || context.on("inputs-complete") || context.on("dry-run") ||
+    if (!has_predecessors || context.on("inputs-complete") ||
         (!has_patterns && !context.flags().given("upload"))) {
         return {};
     }

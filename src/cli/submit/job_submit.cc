@@ -335,7 +335,12 @@ Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
         return context.usage_error(environment.error().message);
     }
     // It comes first, because it also explains a pattern that matches nothing yet.
-    NL_TRY_VOID(check_inputs_are_complete(context, input_source_of_flags(context)));
+    if (const auto checked = check_inputs_are_complete(context, input_source_of_flags(context));
+        !checked && context.on("dry-run")) {
+        context.ui().warn(checked.error().message);
+    } else {
+        NL_TRY_VOID(checked);
+    }
     NL_TRY(const FileSelection selection, file_selection_of_flags(context));
     NL_TRY(const SubmittedFiles files, select_submitted_files(context, selection));
     warn_of_slurm_directives(context);

@@ -140,7 +140,8 @@ def test_inconsistent_backups_can_be_accepted(site):
     (problem,) = [one for one in site.problems() if one["Kind"] == "volume"]
     site.nomad("cluster", "backup", "-status", code=1)
     site.nomad(*problem["Verdict"]["Help"].split("nomad-lite ")[1].split())
-    assert not site.problems() and back_up("volume", "backup", "files") == 0
+    # The failed job counts until a later backup has succeeded.
+    assert {one["Kind"] for one in site.problems()} <= {"job"} and back_up("volume", "backup", "files") == 0
     site.nomad("cluster", "backup", "-status")
     assert not site.problems() and "is inconsistent" in site.machine.cli("doctor", check=False).stdout
     site.nomad("volume", "backup", "-file-by-file=false", "files")

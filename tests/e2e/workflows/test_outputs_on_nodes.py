@@ -51,7 +51,7 @@ def test_files_are_read_from_the_node_that_has_them(cluster, tmp_path):
     assert server.api().get("/v1/operator/store")["Kind"] == "nodes"
     (name,) = [one["Object"] for one in server.api().get("/v1/job/away/outputs") if one["Name"] == "local/model"]
     assert server.api().get(f"/v1/job/away/outputs?file=model&object={name}") == "weights\n"
-    for parent in ("..", "%252E%252E"):
+    for parent in ("..", "%252e%252e"):
         with pytest.raises(ApiError, match="must be the Object"):
             server.api().get(f"/v1/job/away/outputs?file=model&object={name.replace('/make/', f'/{parent}/')}")
 
