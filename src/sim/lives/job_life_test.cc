@@ -104,7 +104,7 @@ TEST(JobLife, EveryWaitEndsOrIsNamedOnFullNodes) {
     // A drain waits for instances that keep crashing while they start.
     EXPECT_EQ(run_disruptions(1250067, faults).violation, "");
     // The status of a failed update whose checks all fail names the way back.
-    EXPECT_EQ(run_instances(1270041, faults).violation, "");
+    EXPECT_EQ(run_instances(2006, faults).violation, "");
     // A drain must not count on an instance whose check has just changed in place.
     EXPECT_EQ(run_instances(1280228, faults).violation, "");
     // A failed allocation must not displace its running successor.
@@ -183,7 +183,7 @@ TEST(JobLife, InstancesKeepTheirDataAndConverge) {
     // Few histories need a remedy to converge.
     LifeFaults faults = kEverything;
     faults.full_nodes = faults.full_disks = true;
-    const LifeOutcome remedied = run_instances(1270041, faults);
+    const LifeOutcome remedied = run_instances(2006, faults);
     ASSERT_EQ(remedied.violation, "");
     EXPECT_GT(out.reverted + remedied.reverted, 0U) << "remedies applied";
 }

@@ -389,5 +389,5 @@ def test_a_warning_that_undoes_a_success_comes_last(project):
     for password in ("good", "wrong"):
         project.write({".env": f"PASSWORD={password}\n"}, app=app)
         project.deploy()
-    assert "that were deployed after version 0 stay" in last_line("rollback", "-keep-values", project.job)
+    assert "that were deployed after version 0 stay" in last_line("rollback", "-keep-values", project.job, "0")
     assert "still has its old value" in last_line("var", "set", f"nomad/jobs/{project.job}", "PASSWORD=third")
