@@ -397,14 +397,16 @@ void RestartRound::begin_batch(const std::vector<const Instance*>& batch) {
     const std::int64_t number = last_batch_of(record_) + 1;
     for (const Instance* one : batch) {
         const AllocView& alloc = one->alloc;
-        const RunTimes times = run_times(alloc);
+        // An unreachable node may have restarted the task since its last report.
+        const WallTime known_until =
+            one->is_unreachable ? in_.wall : WallTime{newest_event(alloc).time};
         record_.steps.push_back(
             {.alloc_id = alloc.id(),
              .group = alloc.task_group(),
              .batch = number,
              .was_serving = one->serves,
              .must_serve = one->serves || one->is_suspect,
-             .node_time = std::max(times.last_start, WallTime{newest_event(alloc).time})}
+             .node_time = std::max(run_times(alloc).last_start, known_until)}
         );
         watch_of(alloc.id()) = {.since = in_.now, .knows_requests = true, .active_at = in_.now};
         // A call has to wait until the step is stored, but a request is stored together with it.

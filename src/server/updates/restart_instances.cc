@@ -165,7 +165,14 @@ std::vector<state::AllocView> InstanceHistories::current() const {
                 out.push_back(alloc);
             }
         }
-        const state::AllocView& last = allocs.back();
+        // A successor that was withdrawn is newer than the allocation that has stayed.
+        const auto failed = std::ranges::find_last_if(allocs, [](const state::AllocView& one) {
+            return one.client_status() == model::AllocClientStatus::Failed &&
+                   !one.server_terminal() && !one.canary() &&
+                   one.details().next_allocation.is_nil();
+        });
+        const state::AllocView& last =
+            allocs.back().server_terminal() && !failed.empty() ? failed.front() : allocs.back();
         if (out.size() == before && !last.canary() && last.details().next_allocation.is_nil() &&
             (!last.server_terminal() || is_dead(last))) {
             out.push_back(last);

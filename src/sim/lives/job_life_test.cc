@@ -292,6 +292,13 @@ TEST(JobLife, EveryFormOfRestartKeepsTheRules) {
     ASSERT_EQ(violation_in(run_restarts, losses, 100), "");
 }
 
+TEST(JobLife, RestartsKeepTheRulesInRareHistories) {
+    // Another restart has reached the instance just before its node was cut off.
+    EXPECT_EQ(run_restarts(10'278, kFullDisksToo).violation, "");
+    // An instance fails after a rolling restart has withdrawn its successor.
+    EXPECT_EQ(run_restarts(11'888, kFullDisksToo).violation, "");
+}
+
 TEST(JobLife, ServicesAreFoundOnEveryNode) {
     const LifeOutcome out = all(run_names, {}, 60);
     ASSERT_EQ(out.violation, "");

@@ -261,7 +261,9 @@ private:
                     violate(fmt::format("group {} is empty", group.name));
                 }
             }
-            if (has_leader_loss_ && life_.rng.below(25) == 0) {
+            // Each leader begins a restart's waits anew, so the losses must end.
+            if (has_leader_loss_ && life_.rng.below(25) == 0 &&
+                (open_.empty() || cluster_.now - open_.begin()->second.first < minutes(5))) {
                 cluster_.fail_over();
             }
         };
