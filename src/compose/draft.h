@@ -89,10 +89,12 @@ struct Draft {
     std::string path(const Node& node, std::string_view written) const {
         return path_of(project, world, node.place, written);
     }
-    /// Does the same for a file with secrets, of which an environment has its own.
+    /// Does the same for a file with secrets, of which an environment or a preview has its own.
     std::string secrets_path(const Node& node, std::string_view written) const {
         const std::string shared = path(node, written);
-        return is_shared_setting(project, world, node) ? own_secrets_file(world, shared) : shared;
+        return world.preview_env_files || is_shared_setting(project, world, node)
+                   ? own_secrets_file(world, shared)
+                   : shared;
     }
     /// Returns true if an environment must not use the port, path or volume `value` of the setting.
     bool belongs_to_production(const Node& node, std::string_view value) const {

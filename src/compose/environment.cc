@@ -25,8 +25,13 @@ std::size_t find_name_part(const std::string& path, std::string_view word) {
 }  // namespace
 
 std::string own_secrets_file(const World& world, const std::string& path) {
-    const std::string& name = world.environment;
-    if (name.empty() || path == "/dev/null") {
+    const std::string name = world.preview_env_files ? "preview" : world.environment;
+    const bool is_named =
+        world.preview_env_files &&
+        std::ranges::contains(
+            *world.preview_env_files, strings::clean_path(path), strings::clean_path
+        );
+    if (name.empty() || path == "/dev/null" || is_named) {
         return path;
     }
     for (const std::string_view word : {"production", "prod"}) {

@@ -139,6 +139,10 @@ Result<void> run_conversion(
     };
     compose::World world = world_of_project(context, project);
     world.environment = options.environment;
+    // The first conversion finds only the name of production's job, which its .env may set.
+    if (context.flags().given("preview") && !project.job.empty()) {
+        world.preview_env_files = options.env_files;
+    }
     world.allows_volumes = [&project] { return project.are_volumes_allowed; };
     NL_TRY(project.result, compose::import_project(request, world));
     return {};
@@ -427,13 +431,15 @@ Result<void> convert_compose_project(
     ComposeProject& project
 ) {
     const bool is_new_file = earlier.empty();
-    const std::string name =
+    const bool is_preview = context.flags().given("preview");
+    std::string name =
         is_new_file && options.environment.empty() ? context.text("name") : options.name;
     if (project.job.empty()) {
         const bool is_named =
             name.empty() && run_conversion(context, directory, "", options, project);
         project.job = is_named ? project.result.name : options.name;
     }
+    name = name.empty() && is_preview ? project.job : name;
     // Only now is the job's name known, which may come from the Compose file.
     NL_TRY(
         project.preview_flags, recall_preview_flags(context, api, directory, project.job, options)
@@ -447,7 +453,7 @@ Result<void> convert_compose_project(
     const bool is_deployed = !project.registered.is_null();
     project.are_volumes_allowed = are_volumes_allowed(api);
     // A preview never gets the main job's secrets.
-    if (is_deployed && !context.flags().given("preview")) {
+    if (is_deployed && !is_preview) {
         NL_TRY(project.stored, read_stored_inputs(api, project.job));
     }
     follow_registered_job(project.registered, options);
@@ -482,12 +488,19 @@ Result<void> convert_compose_project(
     if (!context.on("output")) {
         NL_TRY_VOID(check_port_addresses(api, project.result.port_addresses));
     }
-    if (!options.environment.empty() && project.used.files.empty() &&
-        io::exists(directory + "/.env")) {
-        project.result.notes.push_back(fmt::format(
-            "An environment does not read production's .env. Put its own values into .env.{}.",
-            options.environment
-        ));
+    if (project.used.files.empty() && io::exists(directory + "/.env")) {
+        if (is_preview) {
+            print_progress(
+                context,
+                "A preview does not read production's .env. Put its own values into .env.preview, "
+                "or name a file with -env-file."
+            );
+        } else if (!options.environment.empty()) {
+            project.result.notes.push_back(fmt::format(
+                "An environment does not read production's .env. Put its own values into .env.{}.",
+                options.environment
+            ));
+        }
     }
     record_conversion(directory, project, options);
     return {};

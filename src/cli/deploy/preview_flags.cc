@@ -78,6 +78,10 @@ Result<std::string> recall_preview_flags(
     };
     keep("f", &Options::compose_files);
     keep("profile", &Options::profiles);
+    // Those that the job file records are production's.
+    if (!context.flags().given("env-file")) {
+        options.env_files.clear();
+    }
     keep("env-file", &Options::env_files);
     keep("compose", &Options::compose);
     keep("spread", &Options::spread);

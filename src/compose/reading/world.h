@@ -32,6 +32,8 @@ struct World {
     std::function<void(const std::string& path, const std::string& text)> on_env_file{};
     /// The environment that is deployed; empty for production. See compose/environment.h.
     std::string environment{};
+    /// Set for a preview, and has the env files that the user has named for it.
+    std::optional<std::vector<std::string>> preview_env_files{};
     /// Returns true if all nodes are known to allow Docker's volumes and host paths. May be empty.
     std::function<bool()> allows_volumes{};
 };

@@ -457,9 +457,10 @@ private:
                 if (const std::string shared = draft_.path(file, written); shared != path) {
                     return draft_.input_error(
                         file,
-                        "{}: an environment does not read production's env_file {}; put its own "
-                        "values into {}",
+                        "{}: {} does not read production's env_file {}; put its own values into {}",
                         service_.name,
+                        draft_.world.preview_env_files ? "unless -env-file names it, a preview"
+                                                       : "an environment",
                         shared,
                         path
                     );

@@ -111,7 +111,7 @@ def test_a_doubt_changes_nothing(project):
     edit(project.directory / ".env", "legacy", "copy")
     assert "deploy -environment copy" in project.run("deploy", code=1)
     text = project.file().read_text()
-    project.write({"other.env": "TAG=2\n"})
+    project.write({"other.env": "TAG=2\n", ".env.preview": ""})
     project.run("deploy", "-detach", "-preview=try", "-env-file", "other.env")
     assert project.file().read_text() == text
     edit(project.directory / ".env", "copy", "legacy")
@@ -120,6 +120,20 @@ def test_a_doubt_changes_nothing(project):
     project.file().unlink()
     assert "-compose=false" in project.run("deploy", "-name", project.job, "-release", "true", code=1)
     assert project.jobs()[project.job]["JobModifyIndex"] == before
+
+
+def test_a_preview_gets_production_s_env_files_only_by_name(project):
+    def value_of_preview(name, *flags):
+        project.run("deploy", "-detach", f"-preview={name}", *flags)
+        return project.api(f"/v1/var/nomad/jobs/{project.job}-{name}")["Items"]["VALUE"]
+    project.write({".env": "VALUE=live\n"}, web=WEB | {"image": "local/app:1"})
+    assert ".env.preview" in project.run("deploy", "-preview=own", code=1) and not project.jobs()
+    assert value_of_preview("shared", "-env-file", ".env") == "live"
+    project.write({".env.preview": "VALUE=test\n", "live.env": "VALUE=live\n"})
+    assert value_of_preview("own") == "test"
+    project.write(web={"image": "local/app:1", "ports": ["8080"], "environment": {"VALUE": "${VALUE}"}})
+    project.run("deploy", "-detach", "-env-file", "live.env")
+    assert value_of_preview("later") == "test"
 
 
 def test_down_finds_a_project_in_another_namespace(project):
