@@ -41,6 +41,7 @@ std::string other_compose_project(const TargetFacts& facts) {
                                       : deploys;
         name = is_unchanged ? "" : facts.env_file_project;
     }
+    name = name.empty() && facts.env_file_project.empty() ? facts.added_file_project : name;
     return is_same_name(name, facts.job) ? "" : name;
 }
 
@@ -49,12 +50,14 @@ void doubt_compose_project(const TargetFacts& facts, const std::string& other, T
     if (environment.starts_with(facts.job + "-")) {
         environment.erase(0, facts.job.size() + 1);
     }
+    out.source = (facts.shell_project + facts.env_file_project).empty() ? "The Compose file's name"
+                                                                        : "COMPOSE_PROJECT_NAME";
     out.doubt = fmt::format(
-        "COMPOSE_PROJECT_NAME is \"{}\", but this directory's job is \"{}\", so name the job.",
+        "{} is \"{}\", but this directory's job is \"{}\", so name the job.",
+        out.source,
         other,
         facts.job
     );
-    out.source = "COMPOSE_PROJECT_NAME";
     if (facts.effect == Effect::Deploys) {
         out.meanings = {
             {.label = quoted(other), .flags = "-environment " + shell_word(environment)},

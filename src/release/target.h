@@ -36,6 +36,9 @@ struct TargetFacts {
     /// The latter at the last deployment; nothing if that is not known.
     std::optional<std::string> deployed_env_file_project{};
 
+    /// The `name` in a Compose file that -f has added since the last deployment; empty if none.
+    std::string added_file_project{};
+
     bool is_deployed_as_compose{};
     /// If the job is not deployed: the other namespaces that have it.
     std::vector<std::string> other_namespaces{};

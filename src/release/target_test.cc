@@ -1,7 +1,8 @@
 // Runs the scenarios in testdata/targets.txt and rollbacks.txt, which have these facts:
 //
 //   command EFFECT WORD...   terminal, named, file, environment, kind, namespace=NAME
-//   project WORD...          compose, new, namespace=NAME, shell=NAME, env=NAME, last=NAME
+//   project WORD...          compose, new, namespace=NAME, shell=NAME, env=NAME, last=NAME,
+//                            added=NAME
 //   cluster WORD...          compose, elsewhere=LIST, preview=JOB, copies=LIST, had
 //
 //   version NUMBER WORD...   release=N, values=N, failed
@@ -43,6 +44,7 @@ struct TargetScenario {
             facts.file_namespace = line.text("namespace");
             facts.shell_project = line.text("shell");
             facts.env_file_project = line.text("env");
+            facts.added_file_project = line.text("added");
             if (line.has("last")) {
                 facts.deployed_env_file_project = line.text("last");
             }

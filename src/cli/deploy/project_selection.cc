@@ -150,6 +150,28 @@ Result<void> add_compose_name_facts(
     return {};
 }
 
+/// Compose starts a second stack from an override file that has its own `name`.
+Result<std::string> name_in_added_files(const Context& context, Api& api, const TargetQuery& query) {
+    NL_TRY(const std::string source, registered_source(api, query.registered));
+    const auto deployed = detect::read_generation_record(source);
+    const detect::SourceTree tree = source_tree_of(query.directory);
+    std::string name;
+    if (!deployed) {
+        return name;
+    }
+    for (const std::string& file : context.flags().list("f")) {
+        std::error_code error;
+        const std::string path =
+            io::exists(file) ? std::filesystem::proximate(file, query.directory, error).string()
+                             : file;
+        const std::vector<std::string>& known = deployed->options.compose_files;
+        if (!std::ranges::contains(known, path) && path != detect::compose_file_in(tree)) {
+            name = detect::first_nonempty({tree.find(path, R"(^name:\s*["']?([\w-]+))"), name});
+        }
+    }
+    return name;
+}
+
 Result<std::string> preview_of_branch(
     Api& api, const std::string& directory, const std::string& job
 ) {
@@ -322,6 +344,9 @@ Result<release::Target> decide_target(
     const bool is_chosen = facts.is_named || facts.is_environment_given;
     if (!is_chosen) {
         NL_TRY_VOID(add_compose_name_facts(context, api, query, facts));
+    }
+    if (deploys && !is_chosen && has_given_flag(context, "f")) {
+        NL_TRY(facts.added_file_project, name_in_added_files(context, api, query));
     }
     if (deploys && facts.is_new_file) {
         NL_TRY(const std::string source, registered_source(api, query.registered));

@@ -136,6 +136,14 @@ def test_a_preview_gets_production_s_env_files_only_by_name(project):
     assert value_of_preview("later") == "test"
 
 
+def test_an_override_file_with_its_own_name_leaves_production_alone(project):
+    project.write({".env": "TAG=1\n", "second.yaml": f"name: {project.job}-staging\nservices: {{web: {{image: 'local/app:2'}}}}\n"}, web=WEB)
+    project.run("deploy", "-detach")
+    text, index = project.file().read_text(), project.jobs()[project.job]["JobModifyIndex"]
+    assert "-environment staging" in project.run("deploy", "-f", "compose.yaml", "-f", "second.yaml", code=1)
+    assert (project.file().read_text(), project.jobs()[project.job]["JobModifyIndex"]) == (text, index)
+
+
 def test_down_finds_a_project_in_another_namespace(project):
     project.write({".env": "TAG=1\n"}, web=WEB)
     project.run("namespace", "apply", "team")
