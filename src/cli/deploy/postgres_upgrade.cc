@@ -71,14 +71,29 @@ Value::List version_files(Doc task, const std::string& destination) {
     return out;
 }
 
-bool runs_same_image(Doc task, Doc registered) {
-    return std::ranges::any_of(registered["TaskGroups"].list(), [&](Doc group) {
-        return std::ranges::any_of(group["Tasks"].list(), [&](Doc old) {
-            return old["Name"].text() == task["Name"].text() &&
-                   old["Config"]["image"].text() == task["Config"]["image"].text() &&
-                   driver_map_option(old, "labels") == driver_map_option(task, "labels");
-        });
-    });
+/// Returns the task of that name in the `registered` job, or null.
+Doc registered_task(Doc task, Doc registered) {
+    for (const Doc old : tasks_of_job(registered)) {
+        if (old["Name"].text() == task["Name"].text()) {
+            return old;
+        }
+    }
+    return {};
+}
+
+bool has_same_image_and_directory(Doc task, Doc old) {
+    return old["Config"]["image"].text() == task["Config"]["image"].text() &&
+           driver_map_option(old, "labels") == driver_map_option(task, "labels") &&
+           old["Env"][kDataDirectoryVariable].text() == task["Env"][kDataDirectoryVariable].text();
+}
+
+std::int64_t wanted_task_count(Doc job) {
+    std::int64_t count = 0;
+    for (const Doc group : job["TaskGroups"].list()) {
+        const bool is_off = !group["Count"].is_null() && group["Count"].integer() == 0;
+        count += is_off ? 0 : std::ssize(group["Tasks"].list());
+    }
+    return count;
 }
 
 std::unexpected<Error> upgrade_steps(
@@ -96,7 +111,8 @@ std::unexpected<Error> upgrade_steps(
     return failure(
         "the volume {0} has the data of PostgreSQL {1}, which PostgreSQL {2} cannot read, so the "
         "database was left as it is. To change the version:\n"
-        "  1. Change the image back for now, and stop whatever writes to the database.\n"
+        "  1. Change the image back for now, and stop whatever writes to the database. In a "
+        "Compose file, give the other services `profiles: [paused]`, and deploy.\n"
         "  2. nomad-lite exec -T {3} {4} sh -c 'pg_dumpall -c --if-exists -U "
         "${{POSTGRES_USER:-postgres}}' > dump.sql\n"
         "  3. Set the new image, and set PGDATA to a new directory in that volume, such as one "
@@ -119,12 +135,17 @@ std::unexpected<Error> upgrade_steps(
     );
 }
 
-Result<void> check_task(Api& api, Doc job, Doc group, Doc task) {
+Result<void> check_task(Api& api, Doc job, Doc group, Doc task, Doc old) {
+    // Where the task looks for its data, and that together with where the data has been.
+    Map<Value::List> own;
     Value::Map files;
     for (const Doc mount : task["VolumeMounts"].list()) {
         Value::List paths = version_files(task, mount["Destination"].text());
         if (!paths.empty() && !mount["ReadOnly"].flag()) {
-            files[group["Volumes"][mount["Volume"].text()]["Source"].text()] = std::move(paths);
+            const std::string volume = group["Volumes"][mount["Volume"].text()]["Source"].text();
+            own[volume] = paths;
+            paths.append_range(version_files(old, mount["Destination"].text()));
+            files[volume] = std::move(paths);
         }
     }
     if (files.empty()) {
@@ -144,10 +165,24 @@ Result<void> check_task(Api& api, Doc job, Doc group, Doc task) {
         const int new_major = declared != 0 ? declared : major_in_tag(image);
         for (const auto& [volume, found] : node["Files"].map()) {
             std::vector<int> majors;
-            for (const auto& entry : Doc(found)["Contents"].map()) {
-                majors.push_back(major_with_digest(Doc(entry.second).text()));
+            bool has_other_directory = false;
+            for (const auto& [path, digest] : Doc(found)["Contents"].map()) {
+                const int major = major_with_digest(Doc(digest).text());
+                if (major != 0 && std::ranges::contains(own[volume], Value(path))) {
+                    majors.push_back(major);
+                } else if (major != 0) {
+                    has_other_directory = true;
+                }
             }
-            std::erase(majors, 0);
+            if (majors.empty() && has_other_directory && wanted_task_count(job) > 1) {
+                return failure(
+                    "{0} would start with an empty database next to its data in the volume {1}, "
+                    "while other services use it, so nothing was changed. Change PGDATA back. To "
+                    "move the data, follow docs/guides/postgres-upgrade.md, which starts {0} alone",
+                    task["Name"].text(),
+                    volume
+                );
+            }
             if (new_major != 0 && !majors.empty() && std::ranges::count(majors, new_major) == 0) {
                 return upgrade_steps(
                     api, job, task["Name"].text(), volume, std::ranges::max(majors), new_major
@@ -166,8 +201,9 @@ Result<void> check_postgres_versions(const Context& context, Api& api, Doc job, 
     }
     for (const Doc group : job["TaskGroups"].list()) {
         for (const Doc task : group["Tasks"].list()) {
-            if (task["Driver"].text() == "docker" && !runs_same_image(task, registered)) {
-                NL_TRY_VOID(check_task(api, job, group, task));
+            const Doc old = registered_task(task, registered);
+            if (task["Driver"].text() == "docker" && !has_same_image_and_directory(task, old)) {
+                NL_TRY_VOID(check_task(api, job, group, task, old));
             }
         }
     }

@@ -86,6 +86,9 @@ def test_the_guide_and_its_way_back(name):
         edit(file, f"postgres:{old}", f"postgres:{new}")
         said = run("nomad-lite deploy", code=1)
         assert f"data of PostgreSQL {old}, which PostgreSQL {new} cannot read" in said and f"exec -T {job} db" in said, said
+        if is_compose:
+            edit(file, *new_directory)
+            assert "would start with an empty database" in run("nomad-lite deploy", code=1)
         assert machine.container() == container
 
         dump, start_database, load = COMMANDS[is_compose:-1:2]
