@@ -11,6 +11,8 @@
 namespace nl::release {
 namespace {
 
+constexpr std::string_view kPublishOpening = " publish {\n";
+
 struct Site {
     std::vector<std::string> hosts{};
     std::string path{};
@@ -54,18 +56,27 @@ const Site& successor_of(const Site& old, const std::vector<Site>& sites) {
 
 }  // namespace
 
-Protection protection_of(const Value& job) {
-    for (const Site& site : sites_of(job)) {
-        if (!site.protection.empty()) {
-            return site.protection;
+Protection last_protection(const Value::List& versions) {
+    for (const Value& version : versions) {
+        const std::vector<Site> sites = sites_of(version);
+        for (const Site& site : sites) {
+            if (!site.protection.empty()) {
+                return site.protection;
+            }
+        }
+        if (!sites.empty()) {
+            break;
         }
     }
     return {};
 }
 
+bool has_site(std::string_view text) {
+    return text.contains(kPublishOpening);
+}
+
 std::string with_protection(std::string text, const Protection& protection) {
-    constexpr std::string_view kOpening = " publish {\n";
-    const std::size_t at = text.find(kOpening);
+    const std::size_t at = text.find(kPublishOpening);
     if (at == std::string::npos) {
         return text;
     }
@@ -82,7 +93,7 @@ std::string with_protection(std::string text, const Protection& protection) {
             lines += fmt::format("{}{} = [{}]\n", indent, key, fmt::join(literals, ", "));
         }
     }
-    return text.insert(at + kOpening.size(), lines);
+    return text.insert(at + kPublishOpening.size(), lines);
 }
 
 std::vector<std::string> name_lost_protection(const Value& running, const Value& next) {

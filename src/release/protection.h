@@ -5,6 +5,7 @@
 #include "base/value.h"
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace nl::release {
@@ -16,8 +17,12 @@ struct Protection {
     bool empty() const { return basic_auth.empty() && allow_ips.empty(); }
 };
 
-/// Returns that of the job's first `publish` block that has any.
-Protection protection_of(const Value& job);
+/// Returns that of the first `publish` block that has any, in the newest version with a site. The
+/// current version lacks one while the site is paused.
+Protection last_protection(const Value::List& versions);
+
+/// Returns true if a generated job file has a `publish` block.
+bool has_site(std::string_view text);
 
 /// Adds the lines to the `publish` block of a generated job file, if it has one.
 std::string with_protection(std::string text, const Protection& protection);

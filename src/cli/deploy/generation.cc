@@ -264,6 +264,25 @@ Result<void> render_job_file(GeneratedProject& project) {
     return {};
 }
 
+/// Gives a site that is new in the job file the protection that it had last, or that production has.
+Result<void> inherit_protection(const Context& context, Api& api, GeneratedProject& project) {
+    if (!release::has_site(project.file.text)) {
+        return {};
+    }
+    for (const std::string& job :
+         {project.options.name, detect::project_name_of(project.options)}) {
+        NL_TRY(
+            const Value history,
+            unless_printing(context, api.find_if_allowed({"job", job, "versions"}))
+        );
+        if (!history.is_null()) {
+            project.protection = release::last_protection(Doc(history)["Versions"].list());
+            break;
+        }
+    }
+    return project.protection.empty() ? Result<void>() : render_job_file(project);
+}
+
 /// A preview's flags and findings must not reach production through its file.
 bool keeps_job_file(const Context& context) {
     return context.flags().given("preview");
@@ -384,15 +403,12 @@ Result<GeneratedProject> generate_project(
     if (out.comment.empty()) {
         NL_TRY(out.comment, project_comment(context, api, directory, options.name));
     }
-    NL_TRY(
-        const Value registered, unless_printing(context, api.find_if_allowed({"job", options.name}))
-    );
-    out.protection = release::protection_of(registered);
     out.path = selection.path.empty()
                    ? fmt::format("{}/{}{}", directory, options.name, kJobFileSuffix)
                    : selection.path;
     out.file.name = std::filesystem::path(out.path).filename();
     NL_TRY_VOID(render_job_file(out));
+    NL_TRY_VOID(inherit_protection(context, api, out));
     return out;
 }
 
@@ -446,6 +462,9 @@ Result<std::optional<GeneratedProject>> regenerate_project(
         return std::nullopt;
     }
     NL_TRY_VOID(render_job_file(out));
+    if (!release::has_site(file.text)) {
+        NL_TRY_VOID(inherit_protection(context, api, out));
+    }
     out.is_changed = differs_from_file(out.file.text, path) ||
                      differs_from_file(out.application.dockerfile, directory + "/Dockerfile");
     return out;
@@ -640,8 +659,9 @@ Result<void> write_project(
         print_progress(
             context,
             fmt::format(
-                "The site keeps the password and address filter that it has now. To remove them, "
-                "delete basic_auth and allow_ips from {}.",
+                "The site keeps the password and address filter that {}. To remove them, delete "
+                "basic_auth and allow_ips from {}.",
+                project.options.environment.empty() ? "it has now" : "it or production has now",
                 project.file.name
             )
         );

@@ -144,6 +144,24 @@ def test_an_override_file_with_its_own_name_leaves_production_alone(project):
     assert (project.file().read_text(), project.jobs()[project.job]["JobModifyIndex"]) == (text, index)
 
 
+def test_a_copy_and_a_resumed_site_have_the_protection(project):
+    def filters(job):
+        return re.findall(r"10\.9\.0\.0/16", json.dumps(project.api(f"/v1/job/{job}")))
+    services = {"web": {"image": "local/app:1", "ports": ["8080"]}, "db": {"image": "local/app:1"}}
+    project.write(**services)
+    project.file().write_text(project.host.deploy(project.directory, "-output").stdout.replace("publish {", 'publish {\nallow_ips = ["10.9.0.0/16"]'))
+    project.run("deploy", "-detach")
+    project.run("deploy", "-detach", "-environment", "staging")
+    assert filters(f"{project.job}--staging")
+    project.file().unlink()
+    project.write(db=services["db"])
+    project.run("deploy", "-detach", "-replace")
+    assert not filters(project.job)
+    project.write(**services)
+    project.run("deploy", "-detach")
+    assert filters(project.job)
+
+
 def test_down_finds_a_project_in_another_namespace(project):
     project.write({".env": "TAG=1\n"}, web=WEB)
     project.run("namespace", "apply", "team")
