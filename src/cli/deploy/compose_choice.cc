@@ -54,11 +54,11 @@ bool can_ask_at_terminal(const Environment& environment) {
 }
 
 /// Returns nullopt if nobody answers.
-Result<std::optional<bool>> ask_for_compose(
+std::optional<bool> ask_for_compose(
     const Context& context, const std::string& file, const std::string& dockerfile
 ) {
     context.ui().warn(fmt::format(
-        "{0} builds this directory's {1}. Without an answer in {2}, only the {1} is deployed.",
+        "{0} builds this directory's {1}. Without an answer in {2}, nothing is deployed.",
         file,
         dockerfile,
         to_string(kComposeAnswerTimeout)
@@ -81,11 +81,7 @@ Result<std::optional<bool>> ask_for_compose(
             return false;
         }
     }
-    return failure(
-        "nothing was deployed: pass -compose for {}, or -compose=false for only the {}",
-        file,
-        dockerfile
-    );
+    return std::nullopt;
 }
 
 }  // namespace
@@ -97,14 +93,14 @@ bool may_be_compose_job_file(const std::string& text) {
                detect::kind_of({.kind = detect::Application::Kind::Compose});
 }
 
-Result<std::string> choose_compose_or_dockerfile(
+Result<void> choose_compose_or_dockerfile(
     const Context& context, Api& api, const std::string& directory, detect::DeployOptions& options
 ) {
     const detect::SourceTree tree = source_tree_of(directory);
     const std::string file = detect::compose_file_in(tree);
     const std::string dockerfile = detect::dockerfile_in(tree);
     if (file.empty() || dockerfile.empty() || has_chosen_kind(context, options)) {
-        return "";
+        return {};
     }
     // A project may not convert before it has its env file, or -port.
     const auto project = import_for_deploy(context, directory, {.name = context.text("name")});
@@ -113,7 +109,7 @@ Result<std::string> choose_compose_or_dockerfile(
                       tree.text(file),
                       R"(^[^#\n]*\b(build|context)["']?\s*:\s*["']?\./?["']?\s*([,}#]|$))"
                   )) {
-        return "";
+        return {};
     }
     // Compose spells the directory's name differently. A `name` in its file is the same in every
     // checkout, so it does not show that this one is meant to replace that job.
@@ -127,23 +123,25 @@ Result<std::string> choose_compose_or_dockerfile(
             NL_TRY(const std::string source, registered_source(api, job));
             options.compose =
                 detect::read_generation_record(source) && may_be_compose_job_file(source);
-            return "";
+            return {};
         }
     }
-    if (can_ask_at_terminal(context.env()) && !context.on("output")) {
-        NL_TRY(const std::optional<bool> answer, ask_for_compose(context, file, dockerfile));
-        if (answer) {
-            options.compose = *answer;
-            return "";
-        }
+    const std::optional<bool> answer = context.on("output") ? false
+                                       : can_ask_at_terminal(context.env())
+                                           ? ask_for_compose(context, file, dockerfile)
+                                           : std::nullopt;
+    if (!answer) {
+        return failure(
+            "nothing was deployed, because {0} builds this directory's {1}. For the whole project, "
+            "run `{2} -compose`. For only the {1}, pass -compose=false{3}",
+            file,
+            dockerfile,
+            deploy_command_for(context, options.environment),
+            is_git_push(context) ? ". Add -output, and commit the job file that it prints" : ""
+        );
     }
-    return fmt::format(
-        "Only the {} was deployed, without the other services, volumes and variables of {}. For "
-        "the whole project, run: {} -compose",
-        dockerfile,
-        file,
-        deploy_command_for(context, options.environment)
-    );
+    options.compose = *answer;
+    return {};
 }
 
 }  // namespace nl::cli

@@ -13,9 +13,9 @@ namespace nl::cli {
 /// project. A file of unknown origin may describe one.
 bool may_be_compose_job_file(const std::string& text);
 
-/// Sets `options.compose` if the registered job or the user's answer says so. If nobody could be
-/// asked, returns the warning with which the deployment ends; otherwise "".
-Result<std::string> choose_compose_or_dockerfile(
+/// Sets `options.compose` if the registered job or the user's answer says so. Fails if nobody
+/// answers.
+Result<void> choose_compose_or_dockerfile(
     const Context& context, Api& api, const std::string& directory, detect::DeployOptions& options
 );
 

@@ -137,13 +137,7 @@ public:
         NL_TRY_VOID(check_mounts_outlive_push(context_, directory_, planned));
         const compose::Import* converted = project() != nullptr ? &project()->result : nullptr;
         VersionSubmitter submitter(context_, api_, source_.file(), id_, before_, converted);
-        const int code = finish(deploy(draft, submitter), submitter);
-        if (const GeneratedProject* generated = source_.generated();
-            generated != nullptr && !generated->final_warning.empty() &&
-            submitter.is_registered()) {
-            context_.ui().warn(generated->final_warning);
-        }
-        return code;
+        return finish(deploy(draft, submitter), submitter);
     }
 
 private:
@@ -614,7 +608,7 @@ private:
             context_.ui().warn(warning);
         }
         if (is_preview() || !environment().empty()) {
-            record_project_copy(api_, project_name());
+            record_project_copy(api_, project_name(), environment());
         }
         NL_TRY_VOID(record_taken_over_counts(api_, id_, taken_over_counts_));
         NL_TRY_VOID(store_secrets_if_allowed(version.job));

@@ -393,7 +393,7 @@ Result<GeneratedProject> generate_project(
         NL_TRY_VOID_OR(api.get({"status", "leader"}), "cannot reach the cluster");
     }
     if (!has_known_kind) {
-        NL_TRY(out.final_warning, choose_compose_or_dockerfile(context, api, directory, options));
+        NL_TRY_VOID(choose_compose_or_dockerfile(context, api, directory, options));
     }
     NL_TRY(options.domain, unless_printing(context, publishing_domain(api)));
     NL_TRY(

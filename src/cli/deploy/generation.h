@@ -27,8 +27,6 @@ struct GeneratedProject {
     bool is_new{true};
     /// True if the job file or the Dockerfile differs from the one in the directory.
     bool is_changed{true};
-    /// The command prints this last, unless it is empty.
-    std::string final_warning{};
     /// What a new job file takes over from the registered job. It counts as an edit.
     release::Protection protection{};
     /// See recall_preview_flags(). Those of `imported` take precedence.

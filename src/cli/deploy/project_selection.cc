@@ -455,15 +455,31 @@ Result<std::vector<std::string>> copies_of_project(Api& api, const std::string& 
     return std::vector(out.begin(), out.end());
 }
 
-void record_project_copy(Api& api, const std::string& project) {
+void record_project_copy(Api& api, const std::string& project, const std::string& environment) {
     // A token that may not write it leaves the other evidence, which has_had_copies() also reads.
     static_cast<void>(update_variable(
         api,
         "nomad/jobs/" + project + kCopiesVariable,
-        [](const StringMap&) {
-            return StringMap{{"note", "This project has had a preview or an environment."}};
+        [&](StringMap items) {
+            items["note"] = "This project has had a preview or an environment.";
+            if (!environment.empty()) {
+                items[release::environment_job(project, environment)] = "environment";
+            }
+            return items;
         }
     ));
+}
+
+Result<bool> has_environment_existed(Api& api, const std::string& job) {
+    const std::string project = release::split_environment_job(job).project;
+    NL_TRY(
+        const StringMap record,
+        or_empty_if_rejected(read_job_secrets(api, project + kCopiesVariable))
+    );
+    NL_TRY(const Value volumes, api.find_if_allowed({"volumes"}, {{"type", "host"}}));
+    return record.contains(job) || std::ranges::any_of(Doc(volumes).list(), [&](Doc volume) {
+               return volume["Name"].text().starts_with(job + "_");
+           });
 }
 
 }  // namespace nl::cli

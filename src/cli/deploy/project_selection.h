@@ -65,6 +65,9 @@ std::string deploy_command_for(const Context& context, const std::string& enviro
 /// Returns the jobs of the project's previews and environments. A token may see none.
 Result<std::vector<std::string>> copies_of_project(Api& api, const std::string& project);
 /// Records that the project has had such a copy, which stays known after the copy is gone.
-void record_project_copy(Api& api, const std::string& project);
+/// `environment` is empty for a preview.
+void record_project_copy(Api& api, const std::string& project, const std::string& environment);
+/// Returns true if that record, or a volume that it has left, shows that the environment existed.
+Result<bool> has_environment_existed(Api& api, const std::string& job);
 
 }  // namespace nl::cli

@@ -1,10 +1,12 @@
 // `down` stops a project, and deletes its own volumes on request.
 #include "base/shell_quote.h"
 #include "cli/deploy/imported_values.h"
+#include "cli/deploy/project_selection.h"
 #include "cli/everyday/forward.h"
 #include "cli/everyday/project_data.h"
 #include "cli/everyday/target.h"
 #include "cli/output/tables.h"
+#include "release/environments.h"
 #include "cli/requests/wait.h"
 
 #include <algorithm>
@@ -145,6 +147,17 @@ Result<int> run_down(Context& context, Api& api) {
             target.id,
             advice_to_stop_service(context, job, target.services.front())
         );
+    }
+    if (job.is_null() && !release::split_environment_job(target.id).environment.empty()) {
+        NL_TRY(const bool has_existed, has_environment_existed(api, target.id));
+        if (!has_existed) {
+            return failure(
+                "Nothing was stopped, because there has never been a job \"{}\". Check the "
+                "environment's name with `{} job status`.",
+                target.id,
+                context.program()
+            );
+        }
     }
     const release::Effect effect =
         context.on("volumes") ? release::Effect::DeletesData : release::Effect::Changes;

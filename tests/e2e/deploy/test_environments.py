@@ -107,7 +107,7 @@ def test_a_doubt_changes_nothing(project):
     assert "deploy -environment staging" in project.run("deploy", code=1, COMPOSE_PROJECT_NAME="staging")
     assert "deploy -name web web" in project.run("deploy", "web", code=1)
     assert "belongs to the environment qa" in project.run("down", "-environment", "production", f"{project.job}--qa", code=1)
-    assert f"{project.job}--qa" in project.run("down", project.job, NOMAD_LITE_ENVIRONMENT="qa")
+    assert f"{project.job}--qa" in project.run("down", project.job, code=1, NOMAD_LITE_ENVIRONMENT="qa")
     edit(project.directory / ".env", "legacy", "copy")
     assert "deploy -environment copy" in project.run("deploy", code=1)
     text = project.file().read_text()
@@ -160,6 +160,16 @@ def test_a_copy_and_a_resumed_site_have_the_protection(project):
     project.write(**services)
     project.run("deploy", "-detach")
     assert filters(project.job)
+
+
+def test_down_fails_only_for_an_environment_that_never_existed(project):
+    project.write({".env": "TAG=1\n", ".env.staging": "TAG=1\n"}, web=WEB)
+    project.run("deploy", "-detach")
+    project.run("deploy", "-detach", "-environment", "staging")
+    assert "never been" in project.run("down", "-environment", "stagng", code=1)
+    project.run("job", "stop", "-detach", "-purge", f"{project.job}--staging")
+    project.file("--staging").unlink()
+    assert "nothing to stop" in project.run("down", "-environment", "staging")
 
 
 def test_down_finds_a_project_in_another_namespace(project):

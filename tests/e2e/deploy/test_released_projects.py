@@ -96,7 +96,8 @@ def test_the_first_deployment_chooses_between_a_dockerfile_and_its_compose_file(
     server, host = world
     host.make_image(IMAGE, "base")
     blog = project("blog")
-    assert "deploy -compose" in host.deploy(blog, "-port", "0").stderr.splitlines()[-1]
+    assert "deploy -compose" in host.deploy(blog, "-port", "0", code=1).stderr and not server.api("/v1/jobs?prefix=blog")
+    host.deploy(blog, "-port", "0", "-compose=false")
     host.deploy(blog, "-compose")
     assert groups("blog") == ["db", "web"]
     # As in a fresh checkout, only the cluster knows the job's kind.
@@ -117,13 +118,13 @@ def test_the_first_deployment_chooses_between_a_dockerfile_and_its_compose_file(
 
     os.write(keyboard, b"the script's next line\n")
     words = [*server.before, BINARY, "deploy", "-port", "0", str(project("script"))]
-    subprocess.run(words, env=server.environment, stdin=terminal, stderr=terminal, timeout=3 * DEADLINE, check=True)
-    assert select.select([terminal], [], [], 0)[0] and os.read(terminal, 99) == b"the script's next line\n" and len(groups("script")) == 1
+    assert subprocess.run(words, env=server.environment, stdin=terminal, stderr=terminal, timeout=3 * DEADLINE, check=False).returncode == 1
+    assert select.select([terminal], [], [], 0)[0] and os.read(terminal, 99) == b"the script's next line\n"
     termios.tcflush(keyboard, termios.TCIFLUSH)
 
     words = [*server.before, BINARY, "deploy", "-port", "0", str(project("forum"))]
-    assert subprocess.run(words, env=server.environment, stdin=terminal, stderr=terminal, timeout=30 + 3 * DEADLINE, check=False).returncode == 0
-    assert b"deploy -compose" in os.read(keyboard, 1 << 16) and len(groups("forum")) == 1
+    assert subprocess.run(words, env=server.environment, stdin=terminal, stderr=terminal, timeout=30 + 3 * DEADLINE, check=False).returncode == 1
+    assert b"deploy -compose" in os.read(keyboard, 1 << 16) and not server.api("/v1/jobs?prefix=forum")
 
 
 def test_a_one_off_command_does_not_drop_its_input(tmp_path):
