@@ -71,7 +71,11 @@ public:
         if (listens) {
             compose::add_web_service(group, options_.name, "http", hosts(), application_.health);
         }
-        if (!is_periodic()) {
+        if (is_periodic()) {
+            // A failed command may have done a part of its work, such as sending mail.
+            group.block("restart").set("attempts", "0");
+            group.block("reschedule").set("attempts", "0");
+        } else {
             const bool overlaps = listens && !has_fixed_port() && volumes_.empty();
             compose::set_replacement(group.block("update"), overlaps);
             if (overlaps) {

@@ -103,6 +103,15 @@ def test_an_open_port_is_not_enough_if_the_source_expects_a_local_database(agent
     assert "expects redis on localhost" in deploy(agent, app, "-health", "/up").stderr
 
 
+def test_a_scheduled_command_that_fails_runs_once(agent, tmp_path):
+    app = write(tmp_path / "mailer", {"app.py": "raise SystemExit(1)"})
+    deploy(agent, app, "-schedule", "0 3 1 1 *", "-command", "python3 app.py")
+    agent.cli("job", "periodic", "force", "-detach", "mailer")
+    (run,) = until("the run's end", lambda: [one for one in agent.api().get("/v1/jobs?prefix=mailer/") if one["Status"] == "dead"])
+    (alloc,) = agent.api().get(f"/v1/job/{run['ID']}/allocations")
+    assert alloc["TaskStates"]["main"]["Restarts"] == 0 and not alloc["FollowupEvalID"]
+
+
 def test_an_api_needs_no_front_page(agent, tmp_path):
     app = write(tmp_path / "items", {"app.py": server('(200 if self.path == "/items" else 404), "items"')})
     done = deploy(agent, app)
