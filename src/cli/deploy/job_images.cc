@@ -69,7 +69,7 @@ Result<agent::ManifestResponse> upload_directory(
         // Build output is usually in .dockerignore, but here it is the content to serve.
         rules = IgnoreRules();
     }
-    NL_TRY(const ProjectListing listing, list_project_files(directory, below, rules));
+    NL_TRY(const ProjectListing listing, list_project_files(directory, below, rules, is_site));
     for (const std::string& note : listing.notes) {
         context.ui().warn(note);
     }

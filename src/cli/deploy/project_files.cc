@@ -80,6 +80,12 @@ bool is_private_key(std::string_view head) {
             head.contains("-----BEGIN "));
 }
 
+bool is_built_site_file(const std::string& name) {
+    return expr::contains_match(
+        name, R"((?i)\.(html?|css|m?js|wasm|woff2?|[ot]tf|eot|a?png|jpe?g|gif|svg|webp|avif|ico)\z)"
+    );
+}
+
 std::string abbreviated_paths(const std::vector<std::string>& paths) {
     constexpr std::size_t kPathsListedMax = 8;
     const std::size_t count = std::min(paths.size(), kPathsListedMax);
@@ -92,12 +98,21 @@ std::string abbreviated_paths(const std::vector<std::string>& paths) {
 
 class ProjectLister {
 public:
-    ProjectLister(const std::string& directory, const IgnoreRules& rules)
-        : directory_(directory), rules_(rules) {}
+    ProjectLister(const std::string& directory, const IgnoreRules& rules, bool is_site)
+        : directory_(directory), rules_(rules), is_source_site_(is_site) {}
 
     Result<ProjectListing> list(const std::string& below) {
         read_outer_git_files(below);
+        // A build directory is served whole.
+        is_source_site_ = is_source_site_ && below.empty() && !git_.ignores(git_path(below));
         NL_TRY_VOID(add_directory(below));
+        if (!unpublished_.empty()) {
+            out_.notes.push_back(fmt::format(
+                "Not published, because git ignores them: {}. To include a file, add !PATH to "
+                ".dockerignore.",
+                abbreviated_paths(unpublished_)
+            ));
+        }
         if (!excluded_.empty()) {
             out_.has_secrets = true;
             out_.notes.push_back(fmt::format(
@@ -222,6 +237,10 @@ private:
             excluded_.push_back(path);
             return {};
         }
+        if (is_source_site_ && is_untracked && !is_built_site_file(name)) {
+            unpublished_.insert(unpublished_.end(), name == ".DS_Store" ? 0U : 1U, path);
+            return {};
+        }
         // Packages such as Tornado publish keys for their tests.
         if (is_private_key(head) && !is_in_python_package(directory_, path)) {
             return failure(
@@ -248,10 +267,13 @@ private:
 
     const std::string& directory_;
     const IgnoreRules& rules_;
+    /// True if the directory is published, and is also where its author keeps other files.
+    bool is_source_site_;
     IgnoreRules git_;
     std::vector<std::string> submodules_;
     std::vector<std::string> excluded_;
     std::vector<std::string> untracked_;
+    std::vector<std::string> unpublished_;
     ProjectListing out_;
 };
 
@@ -321,9 +343,9 @@ void IgnoreRules::add_gitignore(std::string_view text, const std::string& prefix
 }
 
 Result<ProjectListing> list_project_files(
-    const std::string& directory, const std::string& below, const IgnoreRules& rules
+    const std::string& directory, const std::string& below, const IgnoreRules& rules, bool is_site
 ) {
-    return ProjectLister(directory, rules).list(below);
+    return ProjectLister(directory, rules, is_site).list(below);
 }
 
 detect::SourceTree source_tree_of(const std::string& directory) {

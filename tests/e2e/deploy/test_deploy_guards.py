@@ -112,6 +112,16 @@ def test_a_scheduled_command_that_fails_runs_once(agent, tmp_path):
     assert alloc["TaskStates"]["main"]["Restarts"] == 0 and not alloc["FollowupEvalID"]
 
 
+def test_a_site_in_a_repository_publishes_only_the_built_files_that_git_ignores(agent, tmp_path):
+    files = {"index.html": "", "backup.sql": "rows", "built/site.css": "", "built/index.html": "", "built/search.json": "", "wanted.pdf": ""}
+    site = write(tmp_path / "blog", files | {".gitignore": "*.sql\n*.pdf\nbuilt/\n", ".dockerignore": "!wanted.pdf\n"})
+    git(site, "init", "-q")
+    done = deploy(agent, site, "-static", ".")
+    statuses = [visit(done.stdout.strip() + path)[0] for path in ("backup.sql", "built/search.json", "built/site.css", "wanted.pdf")]
+    assert statuses == [404, 404, 200, 200] and "backup.sql" in done.stderr
+    assert visit(deploy(agent, site / "built").stdout.strip() + "search.json")[0] == 200
+
+
 def test_an_api_needs_no_front_page(agent, tmp_path):
     app = write(tmp_path / "items", {"app.py": server('(200 if self.path == "/items" else 404), "items"')})
     done = deploy(agent, app)
