@@ -414,7 +414,7 @@ private:
         NL_TRY(StringMap files, prepare_volumes(directories));
         out.images.merge(files);
         if (is_built && out.images.contains("image")) {
-            NL_TRY_VOID(source_.adopt_built_image(out.images.at("image")));
+            NL_TRY_VOID(source_.adopt_built_image(out.images.at("image"), before_));
         }
         if (running_check_ == "tcp" && is_health_assumed()) {
             NL_TRY_VOID(source_.check_only_the_port());

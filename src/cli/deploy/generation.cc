@@ -670,14 +670,16 @@ Result<void> write_project(
 }
 
 Result<void> adopt_image_settings(
-    const Context& context, const detect::DockerfileInfo& image, GeneratedProject& project
+    const Context& context, const detect::DockerfileInfo& image, bool may_keep, GeneratedProject& project
 ) {
     detect::Application& application = project.application;
-    // A volume would also preserve code that the Dockerfile copies there, so the user decides.
     for (const std::string& path : image.volumes) {
         const bool is_kept = std::ranges::count(application.volumes, path) > 0 ||
                              std::ranges::count(project.options.image_volumes, ":" + path) > 0;
-        if (project.is_changed && !is_kept) {
+        if (!is_kept && may_keep && release::is_data_directory(path)) {
+            NL_TRY_VOID(keep_image_volumes(context, {path}, project));
+        } else if (project.is_changed && !is_kept) {
+            // A volume would also preserve code that the image has there, so the user decides.
             context.ui().warn(fmt::format(
                 "The base image has VOLUME {0}, whose data is lost with each version. To keep it, "
                 "deploy with -volume {0}.",

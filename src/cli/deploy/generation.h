@@ -95,9 +95,10 @@ Result<void> update_dockerfile(
 Result<void> write_project(
     const Context& context, const std::string& directory, const GeneratedProject& project
 );
-/// Rewrites the job file if the built image inherits a port, and warns of inherited volumes.
+/// Rewrites the job file if the built image inherits a port, or with `may_keep` a data directory.
+/// Warns of other inherited volumes.
 Result<void> adopt_image_settings(
-    const Context& context, const detect::DockerfileInfo& image, GeneratedProject& project
+    const Context& context, const detect::DockerfileInfo& image, bool may_keep, GeneratedProject& project
 );
 /// Rewrites the job file with a TCP check. Must not be called for a compose project.
 Result<void> check_only_the_port(const Context& context, GeneratedProject& project);

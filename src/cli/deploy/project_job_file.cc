@@ -320,12 +320,19 @@ Result<release::ImageVolumes> ProjectJobFile::gather_image_volumes(Doc job, cons
     return volumes;
 }
 
-Result<void> ProjectJobFile::adopt_built_image(const std::string& image) {
+Result<void> ProjectJobFile::adopt_built_image(const std::string& image, Doc registered) {
     if (!generated_ || generated_->application.kind != detect::Application::Kind::Container) {
         return {};
     }
     NL_TRY(const detect::DockerfileInfo declared, inspect_image(api_, image));
-    return adopt_image_settings(context_, declared, *generated_);
+    NL_TRY(const Value draft, parse_draft());
+    // A new volume alone is no reason to restart what runs.
+    const bool is_running = std::ranges::any_of(tasks_of_job(registered), [&](Doc task) {
+        return task["Config"]["image"].text() == image;
+    });
+    return adopt_image_settings(
+        context_, declared, !is_running && is_one_lasting_instance(draft, registered), *generated_
+    );
 }
 
 bool ProjectJobFile::assumes_front_page() const {

@@ -36,7 +36,7 @@ public:
     /// `registered` is the job `id` as it runs now, or null.
     Result<ImagePins> complete(const StringMap& images, const std::string& id, Doc registered);
     /// Adds what the image that was built for a single container inherits from its base image.
-    Result<void> adopt_built_image(const std::string& image);
+    Result<void> adopt_built_image(const std::string& image, Doc registered);
     /// Returns true if the file checks "/" only because no better path is known.
     bool assumes_front_page() const;
     /// Replaces that check with one of the port.

@@ -172,6 +172,17 @@ def test_down_fails_only_for_an_environment_that_never_existed(project):
     assert "nothing to stop" in project.run("down", "-environment", "staging")
 
 
+def test_the_data_directory_of_a_base_image_outlives_a_version(project):
+    def inside(script):
+        return project.host.run(BINARY, "exec", "-T", project.job, "sh", "-c", script).stdout
+    project.host.make_image("local/keeper:1", "keeper", "VOLUME /var/lib/app")
+    for version, script in enumerate(("echo row > /var/lib/app/rows", "true")):
+        project.write({"Dockerfile": f"FROM local/keeper:1\nLABEL version={version}\n"})
+        project.run("deploy", "-port", "0")
+        inside(script)
+    assert inside("cat /var/lib/app/rows") == "row\n"
+
+
 def test_down_finds_a_project_in_another_namespace(project):
     project.write({".env": "TAG=1\n"}, web=WEB)
     project.run("namespace", "apply", "team")
