@@ -38,33 +38,16 @@ Result<void> upload_tree(
     return !sent && sent.error().code != ErrorCode::Aborted ? sent : received;
 }
 
-Result<int> run_copy_files(Context& context, Api& api) {
-    std::vector<std::string> names = context.arguments();
-    const std::string source = names[names.size() - 2];
-    const std::string destination = names.back();
-    names.resize(names.size() - 2);
-    const bool uploads = service_colon(destination) != std::string::npos;
-    if (uploads == (service_colon(source) != std::string::npos)) {
-        return context.usage_error(
-            "Exactly one of the paths must be SERVICE:PATH. Start a local path that contains a "
-            "colon with ./"
-        );
-    }
-    const std::string& remote = uploads ? destination : source;
-    const std::size_t colon = service_colon(remote);
-    const std::string path = colon + 1 == remote.size() ? "." : remote.substr(colon + 1);
-    if ((uploads ? source : destination) == "-") {
-        return context.usage_error(fmt::format(
-            "`cp` copies only files and directories. For a stream, use `{} exec -T`",
-            context.program()
-        ));
-    }
-    if (colon > 0) {
-        names.push_back(remote.substr(0, colon));
-    }
-    NL_TRY(InstanceFinder finder, InstanceFinder::open(context, api, names));
-    NL_TRY(const RunningInstance instance, finder.find());
+struct FileCopy {
+    std::string source;
+    std::string destination;
+    /// The path in the task.
+    std::string path;
+    bool uploads{};
+};
 
+Result<void> copy_with(Context& context, Api& api, const RunningInstance& instance, const FileCopy& copy) {
+    const auto& [source, destination, path, uploads] = copy;
     std::array<int, 2> ends{};
     if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0) {
         return failure("Cannot create a socket: {}", std::generic_category().message(errno));
@@ -118,6 +101,43 @@ Result<int> run_copy_files(Context& context, Api& api) {
     if (skipped_links > 0) {
         return failure("Copied {} without {}", source, plural(skipped_links, "link"));
     }
+    return {};
+}
+
+Result<int> run_copy_files(Context& context, Api& api) {
+    std::vector<std::string> names = context.arguments();
+    const std::string source = names[names.size() - 2];
+    const std::string destination = names.back();
+    names.resize(names.size() - 2);
+    const bool uploads = service_colon(destination) != std::string::npos;
+    if (uploads == (service_colon(source) != std::string::npos)) {
+        return context.usage_error(
+            "Exactly one of the paths must be SERVICE:PATH. Start a local path that contains a "
+            "colon with ./"
+        );
+    }
+    const std::string& remote = uploads ? destination : source;
+    const std::size_t colon = service_colon(remote);
+    const std::string path = colon + 1 == remote.size() ? "." : remote.substr(colon + 1);
+    if ((uploads ? source : destination) == "-") {
+        return context.usage_error(fmt::format(
+            "`cp` copies only files and directories. For a stream, use `{} exec -T`",
+            context.program()
+        ));
+    }
+    if (colon > 0) {
+        names.push_back(remote.substr(0, colon));
+    }
+    NL_TRY(InstanceFinder finder, InstanceFinder::open(context, api, names));
+    NL_TRY(std::vector<RunningInstance> instances, finder.find_all());
+    instances.resize(uploads ? instances.size() : 1);
+    for (const RunningInstance& instance : instances) {
+        const auto copied = copy_with(context, api, instance, {source, destination, path, uploads});
+        if (!copied && instances.size() > 1) {
+            return failure("In allocation {:.8}: {}", instance.allocation, copied.error().message);
+        }
+        NL_TRY_VOID(copied);
+    }
     return 0;
 }
 
@@ -129,7 +149,7 @@ void add_copy_files_command(Registry& registry) {
         .arguments(2, 3, "two or three arguments: [<job>] <source> <destination>")
         .help(
             "Copies a file or a directory, with its modes, between this machine and a running "
-            "instance. The job defaults to this directory's project. Before the colon, you can "
+            "instance. An upload goes to all of the service's instances. The job defaults to this directory's project. Before the colon, you can "
             "also "
             "name a job that has only one service, or an allocation's ID.\n\n"
             "If the destination is a directory, the copy goes into it. A source that ends with /. "

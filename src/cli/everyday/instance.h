@@ -21,6 +21,8 @@ public:
 
     /// Returns the same instance as before while that runs, and then its successor.
     Result<RunningInstance> find();
+    /// Returns every replica that runs and is to stay, or only the one that the user has named.
+    Result<std::vector<RunningInstance>> find_all();
     const std::string& service_name() const { return service_.name; }
 
 private:

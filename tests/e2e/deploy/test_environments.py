@@ -183,6 +183,14 @@ def test_the_data_directory_of_a_base_image_outlives_a_version(project):
     assert inside("cat /var/lib/app/rows") == "row\n"
 
 
+def test_cp_reaches_every_replica(project):
+    project.write({"note": "copied"}, worker={"image": "local/app:1", "deploy": {"replicas": 2}})
+    project.run("deploy")
+    project.run("cp", "note", "worker:/note")
+    containers = project.host.job_containers(project.api(f"/v1/job/{project.job}/allocations"))
+    assert [project.host.docker("exec", one, "cat", "/note") for one in containers] == ["copied"] * 2
+
+
 def test_down_finds_a_project_in_another_namespace(project):
     project.write({".env": "TAG=1\n"}, web=WEB)
     project.run("namespace", "apply", "team")
