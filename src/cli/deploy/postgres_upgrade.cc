@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/strings.h"
 #include "cli/deploy/engine_query.h"
+#include "cli/deploy/provenance.h"
 #include "crypto/hash.h"
 #include "release/environments.h"
 

@@ -187,7 +187,7 @@ def test_cp_reaches_every_replica(project):
     project.write({"note": "copied"}, worker={"image": "local/app:1", "deploy": {"replicas": 2}})
     project.run("deploy")
     project.run("cp", "note", "worker:/note")
-    containers = project.host.job_containers(project.api(f"/v1/job/{project.job}/allocations"))
+    containers = [one for alloc in project.api(f"/v1/job/{project.job}/allocations") for one in project.host.job_containers([alloc]).values()]
     assert [project.host.docker("exec", one, "cat", "/note") for one in containers] == ["copied"] * 2
 
 

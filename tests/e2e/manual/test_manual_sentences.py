@@ -192,7 +192,6 @@ ELSEWHERE = {
     "job stop ID INPUT": "tests/e2e/submitters/test_changed_inputs.py",
     "agent -dev": "tests/e2e/access/test_owner_rule.py",
     "install -check": "tests/e2e/access/test_owner_rule.py",
-    "node drain -at": "tests/e2e/nodes/test_planned_drain.py",
     "install -rollback": "tests/e2e/upgrades/test_way_back.py",
 }
 
