@@ -264,7 +264,8 @@ Result<void> render_job_file(GeneratedProject& project) {
     return {};
 }
 
-/// Gives a site that is new in the job file the protection that it had last, or that production has.
+/// Gives a site that is new in the job file the protection that it had last, or that production
+/// has.
 Result<void> inherit_protection(const Context& context, Api& api, GeneratedProject& project) {
     if (!release::has_site(project.file.text)) {
         return {};
@@ -670,7 +671,10 @@ Result<void> write_project(
 }
 
 Result<void> adopt_image_settings(
-    const Context& context, const detect::DockerfileInfo& image, bool may_keep, GeneratedProject& project
+    const Context& context,
+    const detect::DockerfileInfo& image,
+    bool may_keep,
+    GeneratedProject& project
 ) {
     detect::Application& application = project.application;
     for (const std::string& path : image.volumes) {

@@ -98,7 +98,10 @@ Result<void> write_project(
 /// Rewrites the job file if the built image inherits a port, or with `may_keep` a data directory.
 /// Warns of other inherited volumes.
 Result<void> adopt_image_settings(
-    const Context& context, const detect::DockerfileInfo& image, bool may_keep, GeneratedProject& project
+    const Context& context,
+    const detect::DockerfileInfo& image,
+    bool may_keep,
+    GeneratedProject& project
 );
 /// Rewrites the job file with a TCP check. Must not be called for a compose project.
 Result<void> check_only_the_port(const Context& context, GeneratedProject& project);

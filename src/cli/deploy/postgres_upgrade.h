@@ -9,8 +9,8 @@ namespace nl::cli {
 inline constexpr const char* kUpgradePostgresFlag = "upgrade-postgres";
 
 /// Fails, with the steps of an upgrade, if a task of `job` would find another major version's data
-/// in its volume, or would serve others from an empty directory next to its data. `registered` is the job that runs now, or null. A node that cannot be asked lets
-/// the job pass.
+/// in its volume, or would serve others from an empty directory next to its data. `registered` is
+/// the job that runs now, or null. A node that cannot be asked lets the job pass.
 Result<void> check_postgres_versions(const Context& context, Api& api, Doc job, Doc registered);
 
 }  // namespace nl::cli

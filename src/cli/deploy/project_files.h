@@ -67,7 +67,10 @@ struct ProjectListing {
 /// Recursively lists the subdirectory `below`. Fails if it finds a private key, an unreadable file,
 /// content that git has not fetched, or too many files. `is_site` means that anyone can read them.
 Result<ProjectListing> list_project_files(
-    const std::string& directory, const std::string& below, const IgnoreRules& rules, bool is_site = false
+    const std::string& directory,
+    const std::string& below,
+    const IgnoreRules& rules,
+    bool is_site = false
 );
 detect::SourceTree source_tree_of(const std::string& directory);
 /// Copies `entries` into the existing directory `to`.

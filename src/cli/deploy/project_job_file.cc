@@ -374,8 +374,8 @@ Result<LocalValues> ProjectJobFile::local_values(const std::string& name, Doc jo
     std::vector<compose::Secret> secrets;
     if (project() != nullptr) {
         secrets = project()->result.secrets;
-    } else if (!has_generation_record() && use.quotes_values && !context_.flags().given("preview") &&
-               !detect::compose_file_in(tree_).empty()) {
+    } else if (!has_generation_record() && use.quotes_values &&
+               !context_.flags().given("preview") && !detect::compose_file_in(tree_).empty()) {
         // The env files are missing in other checkouts, which use the stored values.
         const auto converted = import_for_deploy(context_, directory_, {.name = name}, environment);
         if (converted &&

@@ -151,7 +151,9 @@ Result<void> add_compose_name_facts(
 }
 
 /// Compose starts a second stack from an override file that has its own `name`.
-Result<std::string> name_in_added_files(const Context& context, Api& api, const TargetQuery& query) {
+Result<std::string> name_in_added_files(
+    const Context& context, Api& api, const TargetQuery& query
+) {
     NL_TRY(const std::string source, registered_source(api, query.registered));
     const auto deployed = detect::read_generation_record(source);
     const detect::SourceTree tree = source_tree_of(query.directory);

@@ -46,7 +46,9 @@ struct FileCopy {
     bool uploads{};
 };
 
-Result<void> copy_with(Context& context, Api& api, const RunningInstance& instance, const FileCopy& copy) {
+Result<void> copy_with(
+    Context& context, Api& api, const RunningInstance& instance, const FileCopy& copy
+) {
     const auto& [source, destination, path, uploads] = copy;
     std::array<int, 2> ends{};
     if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0) {
@@ -149,7 +151,8 @@ void add_copy_files_command(Registry& registry) {
         .arguments(2, 3, "two or three arguments: [<job>] <source> <destination>")
         .help(
             "Copies a file or a directory, with its modes, between this machine and a running "
-            "instance. An upload goes to all of the service's instances. The job defaults to this directory's project. Before the colon, you can "
+            "instance. An upload goes to all of the service's instances. The job defaults to this "
+            "directory's project. Before the colon, you can "
             "also "
             "name a job that has only one service, or an allocation's ID.\n\n"
             "If the destination is a directory, the copy goes into it. A source that ends with /. "

@@ -6,8 +6,8 @@
 #include "cli/everyday/project_data.h"
 #include "cli/everyday/target.h"
 #include "cli/output/tables.h"
-#include "release/environments.h"
 #include "cli/requests/wait.h"
+#include "release/environments.h"
 
 #include <algorithm>
 

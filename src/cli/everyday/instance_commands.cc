@@ -384,12 +384,15 @@ Result<RunningInstance> InstanceFinder::find() {
 Result<std::vector<RunningInstance>> InstanceFinder::find_all() {
     NL_TRY(const RunningInstance first, find());
     std::vector<RunningInstance> out{first};
-    NL_TRY(const Value allocs, is_pinned_ ? Value() : api_->get({"job", target_.id, "allocations"}));
+    NL_TRY(
+        const Value allocs, is_pinned_ ? Value() : api_->get({"job", target_.id, "allocations"})
+    );
     for (const Doc alloc : Doc(allocs).list()) {
         for (const std::string& task : service_.tasks) {
             const std::string id = alloc["ID"].text();
             if (alloc["TaskGroup"].text() == service_.group &&
-                alloc["DesiredStatus"].text() == "run" && alloc["ClientStatus"].text() == "running" &&
+                alloc["DesiredStatus"].text() == "run" &&
+                alloc["ClientStatus"].text() == "running" &&
                 alloc["TaskStates"][task]["State"].text() == "running" &&
                 (id != first.allocation || task != first.task)) {
                 out.push_back({id, task});
