@@ -326,7 +326,7 @@ Result<void> ProjectJobFile::adopt_built_image(const std::string& image, Doc reg
     }
     NL_TRY(const detect::DockerfileInfo declared, inspect_image(api_, image));
     NL_TRY(const Value draft, parse_draft());
-    // A new volume alone is no reason to restart what runs.
+    // A new volume alone must not restart what runs.
     const bool is_running = std::ranges::any_of(tasks_of_job(registered), [&](Doc task) {
         return task["Config"]["image"].text() == image;
     });
