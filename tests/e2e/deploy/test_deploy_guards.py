@@ -117,9 +117,9 @@ def test_a_site_in_a_repository_publishes_only_the_built_files_that_git_ignores(
     site = write(tmp_path / "blog", files | {".gitignore": "*.sql\n*.pdf\nbuilt/\n", ".dockerignore": "!wanted.pdf\n"})
     git(site, "init", "-q")
     done = deploy(agent, site, "-static", ".")
-    statuses = [visit(done.stdout.strip() + path)[0] for path in ("backup.sql", "built/search.json", "built/site.css", "wanted.pdf")]
+    statuses = [visit(done.stdout.strip() + path, "127.0.0.1")[0] for path in ("backup.sql", "built/search.json", "built/site.css", "wanted.pdf")]
     assert statuses == [404, 404, 200, 200] and "backup.sql" in done.stderr
-    assert visit(deploy(agent, site / "built").stdout.strip() + "search.json")[0] == 200
+    assert visit(deploy(agent, site / "built").stdout.strip() + "search.json", "127.0.0.1")[0] == 200
 
 
 def test_an_api_needs_no_front_page(agent, tmp_path):
