@@ -5,7 +5,7 @@ import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Job, JobSubmission } from '../src/data/types';
 import { Agent, button, closeBrowser, confirm, editText, jump, until, visit } from './agent';
-import { ONCE, SLEEPS, shellJob, step } from './jobs';
+import { NO_PROFILE, ONCE, SLEEPS, shellJob, step } from './jobs';
 
 let agent: Agent;
 let operator = '';
@@ -14,7 +14,8 @@ const get = <T = Job>(path: string) => agent.call<T>('GET', `/v1/${path}`);
 const put = <T>(path: string, body: object = {}) => agent.call<T>('PUT', `/v1/${path}`, body);
 const memoryOf = async (job: string) => (await get(`job/${job}`)).TaskGroups?.[0]?.Tasks?.[0]?.Resources?.MemoryMB;
 const QUICK = 'update {\n min_healthy_time = "1ms"\n health_check = "task_states"\n auto_revert = true\n }';
-const service = (name: string, more = {}) => shellJob(name, { script: SLEEPS, group: QUICK, ...more });
+const service = (name: string, more = {}) =>
+  shellJob(name, { script: SLEEPS, group: QUICK, task: NO_PROFILE, ...more });
 const stable = (job: string) => until(`${job} to be stable`, async () => (await get(`job/${job}`)).Stable);
 const plan = (page: Page) => button(page, 'Plan').click();
 

@@ -63,6 +63,9 @@ export function step(name: string, script: string, more = ''): string {
   }`;
 }
 
+/** Keeps a terminal's shell from running the profile of the machine's user, which may be slow. */
+export const NO_PROFILE = 'env {\n HOME = "/"\n }';
+
 export const SLEEPS = 'echo ready; exec sleep 1000';
 
 export const CRASHES = shellJob('crash', {

@@ -1,7 +1,7 @@
 // Tests what an operator sees through a node's agent while nodes, the server or the token are lost.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ACLS, Agent, button, closeBrowser, jump, until, visit } from './agent';
-import { SLEEPS, shellJob } from './jobs';
+import { NO_PROFILE, SLEEPS, shellJob } from './jobs';
 
 let server: Agent;
 let near: Agent;
@@ -48,7 +48,7 @@ test('logs, terminals, nodes and volumes show that one of two nodes is lost', as
   const script = `echo on-\${node.unique.name}; ${SLEEPS}`;
   const job =
     'constraint {\n attribute = "${node.unique.name}"\n operator = "!="\n value = "node-1"\n }\n constraint {\n distinct_hosts = true\n }';
-  await server.run(shellJob('pair', { script, count: 2, job }).replace('$${node', '${node'));
+  await server.run(shellJob('pair', { script, count: 2, job, task: NO_PROFILE }).replace('$${node', '${node'));
   const lost = await until('both instances', async () => {
     type Alloc = Record<'ID' | 'NodeID' | 'NodeName' | 'ClientStatus', string>;
     const all = await server.call<Alloc[]>('GET', '/v1/job/pair/allocations');

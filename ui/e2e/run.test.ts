@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Agent, closeBrowser, SHOTS, shots, tabTo, until, visit } from './agent';
-import { SLEEPS, shellJob } from './jobs';
+import { NO_PROFILE, SLEEPS, shellJob } from './jobs';
 
 // HOME is overridden because the user's .bashrc could slow down terminals.
-const WEB = shellJob('web', { script: SLEEPS, task: 'env {\n HOME = "/"\n }' });
+const WEB = shellJob('web', { script: SLEEPS, task: NO_PROFILE });
 const HTML = '<img src=x onerror=alert(1)>';
 const WRITER = shellJob('writer', {
   script: `cd $NOMAD_TASK_DIR; echo '${HTML}' > page.html; while true; do date +"tick %N" >> grows.txt; sleep 0.2; done`,
