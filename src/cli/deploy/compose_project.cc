@@ -140,7 +140,7 @@ Result<void> run_conversion(
     compose::World world = world_of_project(context, project);
     world.environment = options.environment;
     // The first conversion finds only the name of production's job, which its .env may set.
-    if (context.flags().given("preview") && !project.job.empty()) {
+    if (starts_preview(context) && !project.job.empty()) {
         world.preview_env_files = options.env_files;
     }
     world.allows_volumes = [&project] { return project.are_volumes_allowed; };

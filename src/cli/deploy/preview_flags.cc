@@ -15,6 +15,10 @@ constexpr const char* kFlagsVariable = "/deploy~flags";
 
 }  // namespace
 
+bool starts_preview(const Context& context) {
+    return context.flags().given("preview") && context.flags().duration("ttl") > Duration{};
+}
+
 void store_preview_flags(Api& api, const std::string& id, const std::string& flags) {
     static_cast<void>(update_variable(
         api,
@@ -79,7 +83,7 @@ Result<std::string> recall_preview_flags(
     keep("f", &Options::compose_files);
     keep("profile", &Options::profiles);
     // Those that the job file records are production's.
-    if (!context.flags().given("env-file")) {
+    if (starts_preview(context) && !context.flags().given("env-file")) {
         options.env_files.clear();
     }
     keep("env-file", &Options::env_files);

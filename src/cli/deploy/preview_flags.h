@@ -9,6 +9,9 @@
 
 namespace nl::cli {
 
+/// Returns false for a command that stops a preview, which needs no values of its own.
+bool starts_preview(const Context& context);
+
 /// The `meta` key of a preview that has its flags.
 inline constexpr const char* kPreviewFlags = "preview_flags";
 

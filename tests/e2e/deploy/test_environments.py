@@ -395,7 +395,7 @@ def test_a_preview_is_stopped_without_repeating_its_name(world, project, tmp_pat
     project.write({".env": "TAG=1\n"}, web=WEB)
     name, stop = project.job + "site", ("deploy", "-preview=try", "-ttl", "0")
     for one in (name, name + "2"):
-        project.run("deploy", "-detach", "-preview=try", "-name", one)
+        project.run("deploy", "-detach", "-preview=try", "-name", one, "-env-file", ".env")
     stranger = Project(world, tmp_path / "stranger")
     stranger.write({".env": "TAG=1\n"}, web=WEB)
     assert "There is no preview" in stranger.run(*stop)
