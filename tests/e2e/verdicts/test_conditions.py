@@ -133,7 +133,8 @@ def test_a_follower_with_a_full_disk_is_unhealthy():
         until("the lost vote", lambda: server.cli("namespace", "apply", "more", check=False).returncode == 0 and health().get("FailureTolerance") == 0)
         assert [one["Name"] for one in health()["Servers"] if not one["Healthy"]] == [f"{full.name}.global"]
         assert "unhealthy" in server.cli("server", "members").stdout
-        listed_everywhere(server, "server-disk-full")
+        # Only the leader has the cluster's metrics.
+        listed_everywhere(cluster.leader(), "server-disk-full")
         fill(False)
         until("the spare vote's return", lambda: health().get("FailureTolerance") == 1)
 
