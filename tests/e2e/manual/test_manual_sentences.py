@@ -192,6 +192,7 @@ ELSEWHERE = {
     "job stop ID INPUT": "tests/e2e/submitters/test_changed_inputs.py",
     "agent -dev": "tests/e2e/access/test_owner_rule.py",
     "install -check": "tests/e2e/access/test_owner_rule.py",
+    "deploy -schedule": "tests/e2e/deploy/test_deploy_guards.py",
     "install -rollback": "tests/e2e/upgrades/test_way_back.py",
 }
 
