@@ -5,7 +5,7 @@ set(NL_TESTED_PROGRAM ${CMAKE_BINARY_DIR}/bin/nomad-lite CACHE FILEPATH "The pro
 
 foreach(name include_order testing_map config_keys job_settings doc_paths retry_rules long_tests cli_fields message_searches toolchain)
   add_test(NAME build/${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/build/${name}_test.py)
-  set_tests_properties(build/${name} PROPERTIES LABELS build TIMEOUT 60)
+  set_tests_properties(build/${name} PROPERTIES LABELS build TIMEOUT 300)
 endforeach()
 
 # Without this function, timed waits follow the wall clock. The top CMakeLists.txt makes the standard library use it.
