@@ -30,7 +30,10 @@ using state::AllocView;
 
 /// Maximum number of open log streams per response. The newest allocations have priority.
 constexpr std::size_t kJobLogStreamsMax = 200;
-/// Unless the logs are followed, this many further streams wait for one of those to end.
+/// The limit unless the logs are followed. A page searches them while it follows them, and both
+/// together must fit into a node's protocol::kMaxOpenCalls.
+constexpr std::size_t kJobLogReadsMax = 48;
+/// This many further streams then wait for one of those to end.
 constexpr std::size_t kJobLogStreamsQueuedMax = 100'000;
 /// The intervals for polling a followed job for new tasks, and for heartbeats on an idle stream.
 constexpr Duration kJobLogsPollInterval = seconds(1);
@@ -40,6 +43,10 @@ constexpr Duration kJobLogsHeartbeat = seconds(10);
 constexpr Duration kJobLogsResumeFor = minutes(5);
 /// A search treats a longer line as several.
 constexpr std::size_t kSearchedLineBytesMax = 65'536;
+
+constexpr std::size_t open_streams_max(bool follows) {
+    return follows ? kJobLogStreamsMax : kJobLogReadsMax;
+}
 
 struct JobLogsQuery {
     std::string namespace_;
@@ -161,7 +168,7 @@ public:
         later_.tail_lines.reset();
     }
 
-    /// Reads a stream to its end when fewer than kJobLogStreamsMax are open.
+    /// Reads a stream to its end when fewer than open_streams_max() are open.
     void enqueue(TaskOutput output) {
         const bool has_room = query_.follow ? open_ + queued_.size() < kJobLogStreamsMax
                                             : queued_.size() < kJobLogStreamsQueuedMax;
@@ -233,7 +240,7 @@ public:
 
 private:
     void open_queued_streams() {
-        for (; !queued_.empty() && open_ < kJobLogStreamsMax; queued_.pop_front()) {
+        for (; !queued_.empty() && open_ < open_streams_max(query_.follow); queued_.pop_front()) {
             NodeSource call = call_for(outputs_.emplace_back(std::move(queued_.front())), query_);
             call.request.follow = false;
             ++open_;
@@ -529,7 +536,8 @@ Outcome job_logs(const Request& request, const PathValues& path, const Context& 
     }
     std::vector<TaskOutput> outputs = outputs_of(context, requested);
     const auto rest =
-        outputs.begin() + static_cast<std::ptrdiff_t>(std::min(outputs.size(), kJobLogStreamsMax));
+        outputs.begin() +
+        static_cast<std::ptrdiff_t>(std::min(outputs.size(), open_streams_max(requested.follow)));
     std::vector<TaskOutput> further(rest, outputs.end());
     outputs.erase(rest, outputs.end());
     NodeSources sources;
