@@ -278,10 +278,9 @@ def test_more_than_the_bound_is_dropped_and_told():
         # Expect one gap. Lines that were read before their file was dropped may still arrive ahead of it.
         missing = sorted(set(range(1, 150_001)) - set(found))
         assert missing and found == [*range(1, missing[0]), *range(missing[-1] + 1, 150_001)], "what is left is whole"
-        dropped = until("the metric", lambda: metric(api, "nomad.client.logs.dropped_bytes", "away"))
         lost = sum(len(f"number {n} of a line that is long enough\n") for n in missing)
-        # Deleted files are counted as full, although they end at a line break in their last sixteenth.
-        assert abs(dropped - lost) < dropped / 16 + 1000
+        # Deleted files are counted as full, although they end at a line break in their last sixteenth. The metric may still show an earlier part of the loss.
+        until("the metric to show the loss", lambda: abs(metric(api, "nomad.client.logs.dropped_bytes", "away") - lost) < lost / 15 + 1000)
         until("the log to say so", lambda: "for away: the backlog exceeded" in agent.log())
 
 
