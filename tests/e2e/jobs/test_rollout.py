@@ -116,6 +116,8 @@ def test_one_that_crashes_keeps_the_others_waiting(agent):
     with enough_serve(agent):
         crashed = live(api.get("/v1/job/greeter/allocations"))[0]["ID"]
         agent.cli("alloc", "signal", "-s", "SIGKILL", crashed)
+        # The servers can spare the others only once they know of the crash.
+        api.wait("the crash", f"/v1/allocation/{crashed}", lambda alloc: alloc["TaskStates"]["server"]["Restarts"] > 0)
         write(api, "goodbye")
         api.wait("the new page", "/v1/service/greeter", lambda rows: pages(api) == ["goodbye"] * 3, 120)
 
