@@ -13,6 +13,8 @@ from xml.etree import ElementTree
 
 RETRIES_MAX = 2
 SLOWEST_SHOWN = 15
+FAILURE_LINES_SHOWN = 8
+FAILURE_LINE_LENGTH = 300
 RECORDED_SECONDS_MIN = 15
 # How an agent, the test harness and a shell report a crash or an internal error.
 BUG = re.compile(r"nomad-lite crashed|nomad-lite: assertion failed|internal error|ended by signal|Segmentation fault|core dumped|terminate called")
@@ -23,10 +25,12 @@ class Case:
     name: str
     failed: bool = False
     skip_reason: str | None = None
+    failure_text: str = ""
 
 
 def read_case(prefix: str, element: ElementTree.Element) -> Case:
     case = Case(prefix + element.get("name", ""), failed=element.find("failure") is not None or element.find("error") is not None)
+    case.failure_text = "".join(one.text or "" for one in element if one.tag in ("failure", "error"))
     if (skipped := element.find("skipped")) is not None:
         # GoogleTest puts the source location in front of the reason. pytest reports a skipped module only in the element's text.
         message = skipped.get("message", "")
@@ -109,9 +113,12 @@ def main() -> None:
     for reason, names in sorted(skips.items()):
         print(f"Skipped: {reason}", *(f"    {name}" for name in names), sep="\n")
     print_slowest(options.results)
-    failed = [case.name for case in cases if case.failed]
-    for name in failed:
-        print(f"Failed: {name}")
+    failed = [case for case in cases if case.failed]
+    # A long run's log may be cut to its end.
+    for case in failed:
+        lines = case.failure_text.strip().splitlines()
+        causes = [line for line in lines if line.startswith("E ")] or lines
+        print(f"Failed: {case.name}", *(f"    {line[:FAILURE_LINE_LENGTH]}" for line in causes[:FAILURE_LINES_SHOWN]), sep="\n")
     skipped = sum(len(names) for names in skips.values())
     print(f"{len(cases) - len(failed) - skipped} passed, {len(failed)} failed, {skipped} skipped")
 

@@ -3,7 +3,8 @@
 set(e2e_files access array changes drill network outage output overview queue region workflow)
 list(TRANSFORM e2e_files REPLACE ".+" "e2e/\\0.test.ts")
 foreach(kind unit e2e)
-  add_test(NAME ui/${kind} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check ${kind} ${${kind}_files})
+  add_test(NAME ui/${kind} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check ${kind} ${${kind}_files}
+    --reporter=default --reporter=junit --outputFile.junit=${CMAKE_BINARY_DIR}/results/ui/${kind}.xml)
   set_tests_properties(ui/${kind} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900
     ENVIRONMENT "NL_UI=${NL_UI};NOMAD_LITE=${NL_TESTED_PROGRAM}")
 endforeach()
