@@ -52,6 +52,7 @@ Node::Node(NodeOptions options, Rng rng, RestoredState restored)
     settings_.alloc_root = options_.alloc_root;
     settings_.parent_cgroup = options_.parent_cgroup;
     settings_.max_kill_timeout = options_.max_kill_timeout;
+    settings_.limits_service_kill_timeout = options_.limits_service_kill_timeout;
     lay_meta();
 }
 
@@ -418,7 +419,9 @@ void Node::handle(const FromServerMore& event, Effects& out) {
     }
     if (frame.catalogue) {
         if (const auto applied = catalogue_.apply(*frame.catalogue, now_.instant); !applied) {
-            out.log.push_back("cannot apply a service catalog update from the servers: " + applied.error().message);
+            out.log.push_back(
+                "cannot apply a service catalog update from the servers: " + applied.error().message
+            );
         }
     }
     if (frame.watch) {
@@ -632,8 +635,8 @@ void Node::report(const AllocRunner& r) {
     model::AllocStatus status = r.status();
     status.modify_time = now_.wall.unix_ns;
     const model::TaskGroup* group = group_of(r.alloc());
-    const bool is_submitted_item = !r.alloc().run_item.is_null() && group != nullptr &&
-                                   model::runs_as_submitter(*group);
+    const bool is_submitted_item =
+        !r.alloc().run_item.is_null() && group != nullptr && model::runs_as_submitter(*group);
     const bool can_wait = is_submitted_item && !model::is_terminal(status.client_status);
     batcher_.add(std::move(status), can_wait ? now_.instant + kItemProgressDelay : Instant{});
 }

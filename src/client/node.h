@@ -52,6 +52,9 @@ struct NodeOptions {
     std::vector<std::string> drivers;
     /// Nomad's max_kill_timeout.
     Duration max_kill_timeout{seconds(30)};
+    /// By default, a service gets its whole kill_timeout, because a database may need it. A batch
+    /// task must not outlast its time limit in that way.
+    bool limits_service_kill_timeout{};
     std::size_t gc_max_allocs{kDefaultGcMaxAllocs};
     /// Percent of the disk, and of its inodes, above which finished allocations go, oldest first.
     double gc_disk_usage_threshold{80};

@@ -146,7 +146,7 @@ TEST(Node, StoppingKillsWithTheSignalAndTheTimeoutWithinTheLimit) {
     model::Task task = make_task("main");
     task.kill_signal = "SIGTERM";
     task.kill_timeout = minutes(10);
-    const Uuid id = w.push(make_job("service", {task}, restart_policy(2, seconds(1))));
+    const Uuid id = w.push(make_job("batch", {task}, restart_policy(2, seconds(1))));
     w.push_stop(id);
     const auto stop = std::ranges::find_if(w.calls, [](const DriverCall& c) {
         return std::holds_alternative<CallStop>(c.what);

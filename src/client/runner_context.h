@@ -9,9 +9,10 @@
 #include "client/tickets.h"
 #include "client/watches.h"
 #include "expr/zone.h"
-#include "model/job/task.h"
+#include "model/job/job.h"
 #include "model/node.h"
 
+#include <algorithm>
 #include <memory>
 #include <set>
 #include <string>
@@ -26,6 +27,13 @@ struct RunnerSettings {
     std::string alloc_root;
     std::string parent_cgroup;
     Duration max_kill_timeout;
+    /// False if that limit applies only to batch jobs.
+    bool limits_service_kill_timeout{};
+    Duration kill_timeout(const model::Job& job, const model::Task& task) const {
+        return limits_service_kill_timeout || job.type.ends_with("batch")
+                   ? std::min(task.kill_timeout, max_kill_timeout)
+                   : task.kill_timeout;
+    }
     /// Template functions that jobs may not use, and whether files stay within the task.
     std::vector<std::string> template_denied{"executeTemplate", "plugin", "writeToFile"};
     bool template_sandbox{true};

@@ -203,8 +203,8 @@ void AllocRunner::restart_tasks(RunnerContext& c) {
             if (restart_.was_working) {
                 runner->set_unproven_restart(true);
             }
-            time_to_stop = time_to_stop + task.shutdown_delay +
-                           std::min(task.kill_timeout, c.settings.max_kill_timeout);
+            time_to_stop =
+                time_to_stop + task.shutdown_delay + c.settings.kill_timeout(*alloc_->job, task);
         }
     }
     restart_.last_stale_probe = services_.checks().last_probe();

@@ -103,8 +103,7 @@ void TaskRunner::kill_as_failed(
 }
 
 Duration TaskRunner::kill_timeout(const RunnerContext& c) const {
-    return task_->kill_timeout > c.settings.max_kill_timeout ? c.settings.max_kill_timeout
-                                                             : task_->kill_timeout;
+    return c.settings.kill_timeout(*alloc_->job, *task_);
 }
 
 int TaskRunner::stop_signal() const {

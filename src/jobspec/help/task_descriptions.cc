@@ -17,7 +17,7 @@ env: environment variables
 user = the driver's: the user that runs the task; `nobody` with `exec`
 meta: metadata for this task
 kill_signal = the driver's: the signal that requests a graceful shutdown
-kill_timeout: how long to wait after `kill_signal` before killing the task; by default, nodes allow up to 30 seconds
+kill_timeout: how long to wait after `kill_signal` before killing the task; by default, nodes allow a batch job up to 30 seconds
 shutdown_delay = none; `"2s"` with `publish`: the delay between deregistering the task's services and sending `kill_signal`
 leader: stops the group's other tasks when this task exits
 after: the tasks in the group, or services (`service.NAME`), that this task depends on

@@ -154,9 +154,11 @@ bool mounts_single_file(const model::Task& task, std::string_view destination) {
     });
 }
 
-void find_task_conflicts(const model::TaskGroup& group, const model::Task& task, Mistakes& out) {
+void find_task_conflicts(
+    const model::Job& job, const model::TaskGroup& group, const model::Task& task, Mistakes& out
+) {
     const std::string name = jobspec::quoted(group.name + "." + task.name);
-    if (task.kill_timeout > kUsualKillTimeoutMax) {
+    if (task.kill_timeout > kUsualKillTimeoutMax && job.type.ends_with("batch")) {
         out.add(
             "Task {}: kill_timeout ({}) is cut to {} unless the node's max_kill_timeout is higher",
             name,
@@ -188,7 +190,7 @@ void conflict_warnings(const model::Job& job, Mistakes& out) {
         find_slow_checks(group, group.services, out);
         for (const model::Task& task : group.tasks) {
             find_slow_checks(group, task.services, out);
-            find_task_conflicts(group, task, out);
+            find_task_conflicts(job, group, task, out);
         }
     }
 }

@@ -104,7 +104,8 @@ TEST(SettingWarnings, NameTheSetting) {
         {"cannot be registered", {.group = R"(service { address_mode = "alloc" })"}},
         {"cannot become healthy", {.group = service_with_check("success_before_passing = 6")}},
         {"is not interpolated", {.group = R"(volume "v" {;type = "host";source = "a-$${b}";})"}},
-        {"kill_timeout (2m0s) is cut", {.task = R"(kill_timeout = "2m")"}},
+        {"kill_timeout (2m0s) is cut",
+         {.job = R"(type = "batch")", .task = R"(kill_timeout = "2m")"}},
         {"mounted as a single file",
          {.task = R"(config { volumes = ["local/x:/etc/x"] };)"
                   R"(template {;destination = "local/x";change_mode = "signal";})"}},

@@ -174,6 +174,7 @@ client::NodeOptions node_options(const NodeSetup& setup, const env::BlobsLoaded&
     node.node.cgroup_parent = node.parent_cgroup;
     if (c.max_kill_timeout) {
         node.max_kill_timeout = *c.max_kill_timeout;
+        node.limits_service_kill_timeout = true;
     }
     if (c.gc_max_allocs && *c.gc_max_allocs > 0) {
         node.gc_max_allocs = static_cast<std::size_t>(*c.gc_max_allocs);
