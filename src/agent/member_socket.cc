@@ -26,7 +26,7 @@ namespace {
 /// A workflow may wait for hundreds of commands, each with a few connections.
 constexpr std::size_t kConnectionsPerMember = 2048;
 constexpr std::size_t kMemberBodyBytesMax = 64U << 10;
-constexpr std::size_t kMemberJobBytesMax = 8U << 20;
+constexpr std::size_t kMemberJobBytesMax = 32U << 20;
 /// Their queue is bounded by the connections.
 constexpr std::size_t kMemberLookupThreads = 8;
 

@@ -1,5 +1,7 @@
 #include "jobspec/size_limits.h"
 
+#include "expr/template/template.h"
+
 #include <optional>
 #include <set>
 #include <string>
@@ -44,6 +46,14 @@ Result<void> check_group_size(const TaskGroupSpec& group) {
     std::size_t identities = 0;
     for (const model::TaskSpec& task : group.tasks) {
         templates += task.templates.size();
+        for (const auto& file : task.templates) {
+            NL_TRY_VOID(check_count(
+                fmt::format("a template of task \"{}\"", task.name),
+                file.embedded_tmpl ? file.embedded_tmpl->size() : 0,
+                "bytes",
+                expr::kMaxTemplateBytes
+            ));
+        }
         checks += count_checks(task.services);
         identities += task.identities.size();
     }

@@ -1,5 +1,6 @@
 #include "api/handling/body.h"
 
+#include "api/handling/body_limits.h"
 #include "base/check.h"
 #include "base/letters.h"
 #include "base/nesting.h"
@@ -194,44 +195,19 @@ std::vector<std::string> text_list_in(const Value* value) {
     return out;
 }
 
-/// Two bytes of a list can be decoded into a struct of a kilobyte, so the limit on the size of a
-/// body does not bound its memory.
-constexpr std::size_t kBodyListItemsMax = 500'000;
-
-std::size_t count_list_items(const Value& value) {  // NOLINT(misc-no-recursion): kMaxJsonDepth
-    std::size_t count = 0;
-    if (const Value::List* list = value.as_list()) {
-        for (const Value& item : *list) {
-            count += 1 + count_list_items(item);
-        }
-    } else if (const Value::Map* map = value.as_map()) {
-        for (const auto& [key, item] : *map) {
-            count += count_list_items(item);
-        }
-    }
-    return count;
-}
-
 }  // namespace
 
 Result<Value> optional_body(const Request& request) {
     if (request.body.empty()) {
         return Value(Value::Map{});
     }
+    NL_TRY_VOID(check_body_limits(request.body));
     NL_TRY(Value value, wire::parse_json(request.body));
     if (value.is_null()) {
         return Value(Value::Map{});
     }
     if (value.as_map() == nullptr) {
         return fail(ErrorCode::InvalidArgument, "the request body must be a JSON object");
-    }
-    if (const std::size_t items = count_list_items(value); items > kBodyListItemsMax) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "the lists in the request body have {} items, but the limit is {}; split the request",
-            items,
-            kBodyListItemsMax
-        );
     }
     NL_TRY_VOID(check_forms(*value.as_map()));
     for (const auto& [key, item] : *value.as_map()) {

@@ -1,6 +1,7 @@
 #include "api/regions/elsewhere.h"
 
 #include "api/handling/body.h"
+#include "api/handling/body_limits.h"
 #include "wire/value_json.h"
 
 #include <fmt/format.h>
@@ -71,7 +72,7 @@ bool mentions_region(std::string_view body, std::string_view own) {
 }
 
 std::string said_region(const Request& request, std::string_view own) {
-    if (!mentions_region(request.body, own)) {
+    if (!mentions_region(request.body, own) || !check_body_limits(request.body)) {
         return {};
     }
     const auto body = wire::parse_json(request.body);
@@ -159,7 +160,8 @@ OtherAgent other_agent(const Request& request, const Route& route, const Context
 void name_own_node(Request& request, const Route& route, const Context& context) {
     const Uuid& own = context.agent->node_id;
     // Only these routes default to the agent's own node. Elsewhere node_id is a filter.
-    const bool defaults_to_own = route.pattern.starts_with("/v1/client/") && takes(route, "node_id");
+    const bool defaults_to_own =
+        route.pattern.starts_with("/v1/client/") && takes(route, "node_id");
     if (!own.is_nil() && defaults_to_own && request.param("node_id").value_or("").empty()) {
         std::erase_if(request.query, [](const NameValue& one) { return one.name == "node_id"; });
         request.query.push_back({"node_id", own.str()});

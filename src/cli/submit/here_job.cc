@@ -249,6 +249,16 @@ Result<void> check_here_options(const HereOptions& options) {
 
 Result<HereRequest> prepare_here_job(const Context& context, Api& api, const HereOptions& options) {
     NL_TRY_VOID(check_here_options(options));
+    if (options.script.size() > model::kEnvironmentBytesMax / 2 &&
+        encoded_environment(options.environment, options.directory, options.script).size() / 4 * 3 >
+            model::kEnvironmentBytesMax + 2) {
+        return failure(
+            "the script has {} bytes, but it may have at most {} together with the environment: "
+            "move its data to a file",
+            options.script.size(),
+            model::kEnvironmentBytesMax
+        );
+    }
     NL_TRY(const HerePlacement placement, place_here(context, api, options));
     if (!placement.warning.empty() && !options.is_quiet) {
         context.ui().warn("Node " + placement.warning + ".");

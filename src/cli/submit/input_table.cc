@@ -22,6 +22,10 @@ namespace {
 constexpr std::string_view kTableSeparators = "\t,;|";
 /// Each column becomes four environment variables.
 constexpr std::size_t kTableColumnsMax = 1000;
+/// Reading stops at these limits, which leave room for comments and for a spreadsheet's empty
+/// cells.
+constexpr std::size_t kReadRowsMax = 10 * kSubmittedInputsMax;
+constexpr std::size_t kReadColumnsMax = 16'384;
 constexpr std::size_t kTitleRowsMax = 10;
 constexpr std::size_t kQuotedCellWidth = 60;
 
@@ -30,6 +34,7 @@ struct SplitTable {
     /// Without the rows that have no value. After an error, those before it.
     std::vector<TableRow> rows{};
     std::string error{};
+    bool is_too_large{};
 
     std::size_t width() const { return rows.empty() ? 0 : rows.front().values.size(); }
     bool is_rectangular() const {
@@ -55,6 +60,17 @@ SplitTable split_table(std::string_view text, char separator, std::size_t line) 
     Place place = Place::Start;
     std::size_t quote_line = 0;
     for (std::size_t at = 0; at <= text.size(); ++at) {
+        if (out.rows.size() > kReadRowsMax || row.values.size() > kReadColumnsMax) {
+            out.error = fmt::format(
+                "the table is too large at line {}: a job takes {} rows of {} columns, so submit "
+                "it in parts",
+                line,
+                kSubmittedInputsMax,
+                kTableColumnsMax
+            );
+            out.is_too_large = true;
+            return out;
+        }
         const char c = at < text.size() ? text[at] : '\n';
         line += c == '\n' ? 1U : 0U;
         if (c == '"' && place != Place::Plain) {
@@ -102,7 +118,9 @@ Result<SplitTable> split_at_separator(std::string_view text, const std::string& 
     }
     std::vector<SplitTable> all;
     for (const char separator : kTableSeparators) {
-        all.push_back(split_table(text, separator, 1));
+        if (all.emplace_back(split_table(text, separator, 1)).rows.size() > kReadRowsMax) {
+            return std::move(all.back());
+        }
     }
     std::vector<const SplitTable*> fitting;
     for (const SplitTable& table : all) {
@@ -122,6 +140,9 @@ Result<SplitTable> split_at_separator(std::string_view text, const std::string& 
     }
     if (!fitting.empty()) {
         return *fitting.front();
+    }
+    if (const auto cut = std::ranges::find_if(all, &SplitTable::is_too_large); cut != all.end()) {
+        return *cut;
     }
     // The caller reports the row that does not fit.
     if (const auto widest = std::ranges::max_element(all, {}, &SplitTable::width);

@@ -18,7 +18,6 @@ namespace nl::cli {
 namespace {
 
 /// The servers' limit on the allocations of a run.
-constexpr std::size_t kSubmittedInputsMax = 10'000;
 constexpr std::size_t kInputLineBytesMax = 32U << 10;
 constexpr std::size_t kSubmittedPathWidth = 200;
 

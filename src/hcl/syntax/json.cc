@@ -83,6 +83,11 @@ private:
                 fmt::format("JSON may be nested at most {} levels deep.", kMaxJsonNesting)
             );
         }
+        if (constexpr std::size_t kMaxValues = 500'000; ++values_ > kMaxValues) {
+            return refuse(
+                "Document too large", fmt::format("JSON may have at most {} values.", kMaxValues)
+            );
+        }
         const Pos start = pos_;
         const char c = peek();
         bool fine = true;
@@ -296,6 +301,7 @@ private:
     std::uint32_t file_;
     Diagnostics& diagnostics_;
     std::size_t at_{0};
+    std::size_t values_{};
     Pos pos_;
 };
 

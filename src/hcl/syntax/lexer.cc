@@ -15,6 +15,9 @@ struct Mode {
     std::string_view marker;
 };
 
+/// A token becomes up to 400 bytes of the syntax tree, so a document's size does not bound that.
+constexpr std::size_t kMaxTokens = 1'000'000;
+
 class Lexer {
 public:
     Lexer(std::string_view source, std::uint32_t file, LexStart start, Pos from)
@@ -22,16 +25,16 @@ public:
         modes_.push_back(
             {.kind = start == LexStart::Template ? Mode::Kind::Template : Mode::Kind::Code}
         );
-        tokens_.reserve(source.size() / 3 + 8);
+        tokens_.reserve(std::min(source.size() / 3, kMaxTokens) + 8);
     }
 
-    std::vector<Token> run() {
+    std::vector<Token> run(std::size_t most = SIZE_MAX) {
         // A byte order mark is no part of the text.
         if (source_.starts_with("\xEF\xBB\xBF")) {
             at_ = 3;
             pos_.byte += 3;
         }
-        while (at_ < source_.size()) {
+        while (at_ < source_.size() && tokens_.size() < most) {
             const std::size_t before = at_;
             switch (modes_.back().kind) {
                 case Mode::Kind::Code:
@@ -432,12 +435,19 @@ private:
 }  // namespace
 
 bool too_large(std::string_view source, std::uint32_t file, Diagnostics& diagnostics) {
-    if (source.size() <= kMaxDocumentBytes) {
+    const auto has_too_many_tokens = [&] {
+        return Lexer(source, file, LexStart::Document, {}).run(kMaxTokens + 1).size() >
+               kMaxTokens + 1;
+    };
+    if (source.size() <= kMaxTokens ||
+        (source.size() <= kMaxDocumentBytes && !has_too_many_tokens())) {
         return false;
     }
     diagnostics.error(
         "Document too large",
-        fmt::format("A document may have at most {} bytes.", kMaxDocumentBytes),
+        fmt::format(
+            "A document may have at most {} bytes and {} tokens.", kMaxDocumentBytes, kMaxTokens
+        ),
         {.file = file}
     );
     return true;

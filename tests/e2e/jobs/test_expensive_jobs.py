@@ -1,5 +1,7 @@
 """Small requests that would expand to gigabytes or compute for minutes. The agent has a memory limit, so a regression fails quickly."""
+import re
 import resource
+from pathlib import Path
 
 import pytest
 from driver_support import events, job, run, running
@@ -57,6 +59,24 @@ def test_a_long_setting_is_not_copied_into_many_groups_of_a_job_file(agent):
 def test_a_long_list_is_rejected_before_it_is_decoded(agent):
     with pytest.raises(ApiError, match="400 .*the limit is 500000"):
         agent.api().put("/v1/jobs", b'{"Job":{"ID":"j","TaskGroups":[{"Tasks":[' + b"0," * 500_000 + b"0]}]}}")
+
+
+@pytest.mark.parametrize(("route", "body", "limit"), [
+    ("/v1/jobs", lambda: b'{"Job":{"Datacenters":[' + b"0," * 10_000_000 + b"0]}}", "500000"),
+    ("/v1/jobs", lambda: b'{"Job":{"Meta":{' + b'"":0,' * 4_000_000 + b'"":0}}}', "2000000"),
+    ("/v1/jobs/parse", lambda: {"JobHCL": 'job "j" { datacenters = [' + "0," * 7_000_000 + "] }"}, "1000000 tokens"),
+    ("/v1/jobs", lambda: short_job("j", Templates=[{"DestPath": "local/t", "EmbeddedTmpl": "a" * (9 << 20)}]), "8388608"),
+], ids=["list", "object", "job file", "template"])
+def test_a_limit_applies_while_reading(agent, route, body, limit):
+    status = Path(f"/proc/{agent.popen.pid}/status")
+
+    def peak_megabytes():
+        return int(re.search(r"VmHWM:\s*(\d+)", status.read_text())[1]) >> 10
+    status.with_name("clear_refs").write_text("5")
+    before = peak_megabytes()
+    with pytest.raises(ApiError, match=f"(?s)400 .*{limit}"):
+        agent.api().put(route, body())
+    assert SLOWDOWN > 2 or peak_megabytes() - before < 200
 
 
 def test_a_backfill_of_a_large_job_is_limited_to_what_fits_into_the_log(agent):
