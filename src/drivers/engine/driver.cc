@@ -20,6 +20,19 @@ namespace {
 constexpr std::size_t kEngineWorkers = 6;
 constexpr Duration kCollectInterval = seconds(30);
 
+/// The engine's statistics cost a hundred times more than reading the cgroup, and with Docker 20.10
+/// a second of waiting.
+std::optional<CounterDirectories> readable_cgroup(
+    std::int64_t process, const std::string& container
+) {
+    auto directories = container_directories(
+        io::read_file(fmt::format("/proc/{}/cgroup", process)).value_or(""),
+        container,
+        io::exists("/sys/fs/cgroup/cgroup.controllers")
+    );
+    return directories && read_cgroup_counters(*directories) ? directories : std::nullopt;
+}
+
 }  // namespace
 
 EngineDriver::EngineDriver(
@@ -253,14 +266,9 @@ Result<std::int64_t> EngineDriver::container_process(const client::TaskId& id) {
 Result<client::CounterReader> EngineDriver::counter_reader(const client::TaskId& id) {
     NL_TRY(const std::string container, container_of(id));
     NL_TRY(const std::int64_t process, container_process(id));
-    // A request to the engine costs a hundred times more than reading the cgroup.
-    const auto directories = container_directories(
-        io::read_file(fmt::format("/proc/{}/cgroup", process)).value_or(""),
-        container,
-        io::exists("/sys/fs/cgroup/cgroup.controllers")
-    );
-    if (directories && read_cgroup_counters(*directories)) {
-        return client::CounterReader([found = *directories] { return read_cgroup_counters(found); });
+    if (const auto directories = readable_cgroup(process, container)) {
+        return client::CounterReader([found = *directories] { return read_cgroup_counters(found); }
+        );
     }
     return client::CounterReader([this, container]() -> Result<client::TaskCounters> {
         const std::string path =
@@ -272,22 +280,26 @@ Result<client::CounterReader> EngineDriver::counter_reader(const client::TaskId&
         const std::int64_t cache = std::max(memory("cache"), memory("file")) - memory("shmem");
         return client::TaskCounters{
             .cpu_time = {int_at(stats, {"cpu_stats", "cpu_usage", "total_usage"})},
-            .memory_bytes = std::max<std::int64_t>(int_at(stats, {"memory_stats", "usage"}) - cache, 0)
+            .memory_bytes =
+                std::max<std::int64_t>(int_at(stats, {"memory_stats", "usage"}) - cache, 0)
         };
     });
 }
 
 Result<model::TaskResourceUsage> EngineDriver::usage(const client::TaskId& id) {
     NL_TRY(const std::string container, container_of(id));
+    NL_TRY(const std::int64_t process, container_process(id));
+    const auto directories = readable_cgroup(process, container);
     NL_TRY(
         const Value stats,
-        engine_.call(
-            "GET",
-            fmt::format("/containers/{}/stats?stream=false&one-shot=true", container),
-            {},
-            seconds(10),
-            &stop_
-        )
+        directories ? read_container_statistics(*directories)
+                    : engine_.call(
+                          "GET",
+                          fmt::format("/containers/{}/stats?stream=false&one-shot=true", container),
+                          {},
+                          seconds(10),
+                          &stop_
+                      )
     );
     const CpuMeter::Reading now{
         io::wall_now().unix_ns,
@@ -322,7 +334,8 @@ Result<model::TaskResourceUsage> EngineDriver::usage(const client::TaskId& id) {
 Result<std::unique_ptr<client::ExecProcess>> EngineDriver::exec(
     const client::TaskId& id, const client::ExecSpec& spec, client::ExecHandlers handlers
 ) {
-    if (const auto task = find(id); task && spec.command == std::vector<std::string>{model::kTaskOutputCommand}) {
+    if (const auto task = find(id);
+        task && spec.command == std::vector<std::string>{model::kTaskOutputCommand}) {
         const std::scoped_lock lock(task->mutex);
         auto output = std::exchange(task->held_output, std::nullopt);
         if (!output) {

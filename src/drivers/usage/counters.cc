@@ -126,6 +126,47 @@ Result<client::TaskCounters> read_cgroup_counters(const CounterDirectories& dire
     return *counters;
 }
 
+Value read_container_statistics(const CounterDirectories& directories) {
+    const bool is_v2 = directories.is_v2;
+    const std::string prefix = directories.memory + "/memory.";
+    const std::string memory = counter_file(prefix + "stat");
+    Value::Map details;
+    for (const char* key : {"rss", "anon", "cache", "file", "swap", "mapped_file"}) {
+        details[key] = keyed_counter(memory, is_v2 ? key : std::string("total_") + key).value_or(0);
+    }
+    // With v1, the controllers cpu and cpuacct need not share a hierarchy.
+    const std::string limits =
+        counter_file(strings::replace_all(directories.cpu, "/cpuacct/", "/cpu/") + "/cpu.stat");
+    const std::string times = is_v2 ? limits : counter_file(directories.cpu + "/cpuacct.stat");
+    const auto time_in = [&](const std::string& mode) {
+        return is_v2
+                   ? microseconds(keyed_counter(times, mode + "_usec").value_or(0)).ns
+                   : (seconds(1) / ::sysconf(_SC_CLK_TCK) * keyed_counter(times, mode).value_or(0))
+                         .ns;
+    };
+    const Value::Map usage{
+        {"total_usage", read_cgroup_cpu(directories).value_or(Duration()).ns},
+        {"usage_in_usermode", time_in("user")},
+        {"usage_in_kernelmode", time_in("system")}
+    };
+    const Value::Map throttling{
+        {"throttled_periods", keyed_counter(limits, "nr_throttled").value_or(0)},
+        {"throttled_time",
+         is_v2 ? microseconds(keyed_counter(limits, "throttled_usec").value_or(0)).ns
+               : keyed_counter(limits, "throttled_time").value_or(0)}
+    };
+    return Value::Map{
+        {"cpu_stats", Value::Map{{"cpu_usage", usage}, {"throttling_data", throttling}}},
+        {"memory_stats",
+         Value::Map{
+             {"stats", std::move(details)},
+             {"usage", single_counter(prefix + (is_v2 ? "current" : "usage_in_bytes")).value_or(0)},
+             {"max_usage",
+              single_counter(prefix + (is_v2 ? "peak" : "max_usage_in_bytes")).value_or(0)}
+         }}
+    };
+}
+
 client::TaskCounters read_host_counters() {
     // The first line has user, nice, system, idle, iowait, irq and softirq, in clock ticks.
     constexpr std::array kIsBusyColumn{true, true, true, false, false, true, true};

@@ -32,6 +32,9 @@ std::optional<client::TaskCounters> read_cgroup_memory(const CounterDirectories&
 /// Errors: NotFound unless both can be read.
 Result<client::TaskCounters> read_cgroup_counters(const CounterDirectories& directories);
 
+/// Returns the members of Docker's response to /containers/ID/stats that are about CPU and memory.
+Value read_container_statistics(const CounterDirectories& directories);
+
 /// Returns the machine's busy CPU time since its boot, and the memory that is not available.
 client::TaskCounters read_host_counters();
 
