@@ -11,6 +11,7 @@
 #include "model/log_position.h"
 #include "model/runs/submitter.h"
 #include "protocol/node_calls.h"
+#include "state/queries/items.h"
 #include "state/queries/trusted_nodes.h"
 
 #include <fmt/format.h>
@@ -53,6 +54,8 @@ struct JobLogsQuery {
     std::string job_id;
     /// Nil selects all allocations.
     Uuid alloc;
+    /// Leaves out the allocations that have completed within their time limits.
+    bool only_unsuccessful = false;
     std::string group;
     std::string task;
     /// "stdout", "stderr" or "" for both.
@@ -89,6 +92,12 @@ struct TaskOutput {
     auto key() const { return std::tie(alloc, task, type); }
 };
 
+/// An allocation that reaches its time limit is complete too.
+bool has_completed_in_time(const AllocView& alloc) {
+    return alloc.client_status() == model::AllocClientStatus::Complete &&
+           !state::is_complete_by_timeout(alloc);
+}
+
 /// Returns the streams of started tasks, newest allocations first. The result exceeds
 /// the limits if there are more streams than they allow.
 std::vector<TaskOutput> outputs_of(const Context& c, const JobLogsQuery& requested) {
@@ -96,6 +105,7 @@ std::vector<TaskOutput> outputs_of(const Context& c, const JobLogsQuery& request
     std::vector<AllocView> allocs;
     for (const AllocView alloc : c.state.allocs_of_job(requested.namespace_, requested.job_id)) {
         if ((job == nullptr || alloc.job().create_index == job->create_index) &&
+            !(requested.only_unsuccessful && has_completed_in_time(alloc)) &&
             (requested.alloc.is_nil() || requested.alloc == alloc.id()) &&
             (requested.group.empty() || requested.group == alloc.task_group())) {
             allocs.push_back(alloc);
@@ -467,6 +477,8 @@ Result<JobLogsQuery> parse_job_logs_query(const Request& request, const PathValu
     }
     NL_TRY(const auto follow, bool_param(request, "follow"));
     out.follow = follow.value_or(false);
+    NL_TRY(const auto unsuccessful, bool_param(request, "unsuccessful"));
+    out.only_unsuccessful = unsuccessful.value_or(false);
     const auto refuse = [](std::string text) {
         return std::unexpected(Error{ErrorCode::InvalidArgument, std::move(text)});
     };

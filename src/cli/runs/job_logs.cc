@@ -457,6 +457,9 @@ Result<Query> job_logs_query(const Context& context) {
     }
     Query query = context.query({{"task", "task"}, {"n", "lines"}});
     query.emplace_back("follow", context.on("f") ? "true" : "false");
+    if (context.on("failed")) {
+        query.emplace_back("unsuccessful", "true");
+    }
     if (context.on("stdout") != context.on("stderr")) {
         query.emplace_back("type", context.on("stdout") ? "stdout" : "stderr");
     }
