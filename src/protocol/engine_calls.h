@@ -19,6 +19,7 @@ namespace nl::protocol {
 /// | Volumes: names | Volumes: the directory of each that Docker has |
 /// | Paths: directories and files | Paths: those that exist, if the node allows host paths |
 /// | Keep: mount points | The anonymous volumes that the allocations have there outlive them. |
+/// | Writes: mount points | Such a volume's entry in Mounts also has Written and HasImageFiles. |
 /// | Images: names | Images: ID, Layers, Digests, Volumes and Tagged of each that the engine has |
 /// | Pull: names, PullID | Pulls: "" if it is done, else the error; absent while it runs. A pull
 ///   starts once for each PullID. |

@@ -90,7 +90,7 @@ Value query_for_node(
 
 Result<Value::Map> read_engine_query(const Value& body) {
     Value::Map query{{"PullID", text_at(body, {"PullID"})}, {"NodeID", text_at(body, {"NodeID"})}};
-    for (const char* key : {"Volumes", "Paths", "Images", "Pull"}) {
+    for (const char* key : {"Volumes", "Paths", "Images", "Pull", "Writes"}) {
         if (list_at(body, {key}).size() > kQueriedNamesMax) {
             return fail(
                 ErrorCode::InvalidArgument, "{} has more than {} entries", key, kQueriedNamesMax

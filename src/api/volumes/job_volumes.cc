@@ -107,8 +107,11 @@ std::vector<DockerData> docker_data_candidates(
     const Value::List& engines,
     const Context& context
 ) {
-    if (label.starts_with(model::kAnonymousVolumeLabel)) {
-        return anonymous_data(group, label, engines);
+    std::vector<DockerData> anonymous = anonymous_data(group, label, engines);
+    // What the job's own container has at that path is newer than any volume of that name.
+    if (label.starts_with(model::kAnonymousVolumeLabel) ||
+        (!anonymous.empty() && anonymous.front().is_own)) {
+        return anonymous;
     }
     const std::string& name = group.volumes.at(label).source;
     std::vector<DockerData> out;
@@ -445,7 +448,7 @@ Outcome take_over_or_create(
     Value::List kept;
     for (const model::Task& task : wanted.tasks) {
         for (const model::VolumeMount& mount : task.volume_mounts) {
-            if (mount.volume == label && label.starts_with(model::kAnonymousVolumeLabel)) {
+            if (mount.volume == label) {
                 kept.emplace_back(mount.destination);
             }
         }

@@ -3,7 +3,10 @@
 #include "base/strings.h"
 #include "base/value_access.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
+#include <filesystem>
 
 namespace nl::drivers {
 namespace {
@@ -127,6 +130,49 @@ Result<void> check_no_outside_writer(
 
 std::string volume_holder_name(std::string_view volume) {
     return fmt::format("nomad-lite-keep-{}", volume);
+}
+
+Result<void> hold_volume(
+    const EngineClient& engine,
+    Duration timeout,
+    const EngineCancel& stop,
+    const std::string& volume,
+    const std::string& image
+) {
+    const Value reference = Value::Map{
+        {"Type", "volume"}, {"Source", volume}, {"Target", "/held-volume"}, {"ReadOnly", true}
+    };
+    const Value body = Value::Map{
+        {"Image", image},
+        {"Entrypoint", Value::List(1, Value("true"))},
+        {"HostConfig", Value::Map{{"NetworkMode", "none"}, {"Mounts", Value::List(1, reference)}}}
+    };
+    const auto created = engine.call(
+        "POST", "/containers/create?name=" + volume_holder_name(volume), body, timeout, &stop
+    );
+    if (!created && created.error().code != ErrorCode::Conflict) {
+        return std::unexpected(created.error());
+    }
+    return {};
+}
+
+VolumeOrigins find_volume_origins(const std::string& directory, WallTime container_created) {
+    constexpr std::size_t kEntriesMax = 100'000;
+    VolumeOrigins out;
+    std::error_code error;
+    std::size_t count = 0;
+    for (std::filesystem::recursive_directory_iterator at(directory, error);
+         !error && at != std::filesystem::end(at) && count < kEntriesMax;
+         at.increment(error), ++count) {
+        struct stat status{};
+        if (::lstat(at->path().c_str(), &status) != 0 || S_ISDIR(status.st_mode)) {
+            continue;
+        }
+        const WallTime changed{seconds(status.st_mtim.tv_sec).ns + status.st_mtim.tv_nsec};
+        (changed < container_created ? out.has_image_files : out.is_written) = true;
+    }
+    out.is_written = out.is_written || count == kEntriesMax;
+    return out;
 }
 
 }  // namespace nl::drivers

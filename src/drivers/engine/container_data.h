@@ -19,6 +19,15 @@ struct ListedMount {
     bool is_writable{};
 };
 
+/// Where the files in a container's anonymous volume have come from.
+struct VolumeOrigins {
+    bool is_written{};
+    bool has_image_files{};
+};
+/// The engine keeps the times of the files that it copies from the image, so those are older than
+/// the container.
+VolumeOrigins find_volume_origins(const std::string& directory, WallTime container_created);
+
 struct ListedContainer {
     std::string id;
     std::string name;
@@ -51,7 +60,15 @@ Result<void> check_no_outside_writer(
     const ContainerPlan& plan
 );
 
-/// The name of the container that keeps an anonymous volume until a task has taken it over.
 std::string volume_holder_name(std::string_view volume);
+/// Creates a container of `image` that never runs, and refers to the volume. Docker then neither
+/// removes the volume with another container, nor prunes it. An existing holder stays.
+Result<void> hold_volume(
+    const EngineClient& engine,
+    Duration timeout,
+    const EngineCancel& stop,
+    const std::string& volume,
+    const std::string& image
+);
 
 }  // namespace nl::drivers

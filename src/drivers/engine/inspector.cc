@@ -30,7 +30,10 @@ bool writes_queried_data(const Value& query, const ListedContainer& container) {
     });
 }
 
-Value describe_container(const ListedContainer& container, bool starts_at_boot) {
+/// `origins` is keyed by the mount points.
+Value describe_container(
+    const ListedContainer& container, bool starts_at_boot, Map<VolumeOrigins> origins
+) {
     Value::List mounts;
     for (const ListedMount& mount : container.mounts) {
         mounts.emplace_back(Value::Map{
@@ -38,7 +41,9 @@ Value describe_container(const ListedContainer& container, bool starts_at_boot) 
             {"Source", mount.source},
             {"Target", mount.target},
             {"Writable", mount.is_writable},
-            {"Anonymous", is_anonymous_volume(mount.volume)}
+            {"Anonymous", is_anonymous_volume(mount.volume)},
+            {"Written", origins[mount.target].is_written},
+            {"HasImageFiles", origins[mount.target].has_image_files}
         });
     }
     return Value::Map{
@@ -156,6 +161,7 @@ Result<Value::List> EngineInspector::containers(const Value& query) const {
                        : !query_lists(query, "Allocations", one.allocation)) {
             continue;
         }
+        Map<VolumeOrigins> origins;
         for (ListedMount& mount : one.mounts) {
             if (!is_anonymous_volume(mount.volume)) {
                 continue;
@@ -164,40 +170,29 @@ Result<Value::List> EngineInspector::containers(const Value& query) const {
             const Value volume = get("/volumes/" + mount.volume).value_or(Value());
             mount.source = text_at(volume, {"Mountpoint"});
             if (!is_outside && query_lists(query, "Keep", mount.target)) {
-                NL_TRY_VOID(hold_volume(one, mount));
+                NL_TRY_VOID(
+                    hold_volume(engine_, policy_.call_timeout, stop_, mount.volume, one.image)
+                );
+            }
+            if (!is_outside && query_lists(query, "Writes", mount.target)) {
+                const WallTime created =
+                    parse_rfc3339(text_at(
+                                      get("/containers/" + one.id + "/json").value_or(Value()),
+                                      {"Created"}
+                                  ))
+                        .value_or(WallTime{});
+                origins[mount.target] = find_volume_origins(mount.source, created);
             }
         }
         const Value details =
             is_outside ? get("/containers/" + one.id + "/json").value_or(Value()) : Value();
         out.push_back(describe_container(
-            one, text_at(details, {"HostConfig", "RestartPolicy", "Name"}) == "always"
+            one,
+            text_at(details, {"HostConfig", "RestartPolicy", "Name"}) == "always",
+            std::move(origins)
         ));
     }
     return out;
-}
-
-/// Docker removes an anonymous volume with its container, unless another container refers to it.
-Result<void> EngineInspector::hold_volume(
-    const ListedContainer& container, const ListedMount& mount
-) const {
-    const Value reference =
-        Value::Map{{"Type", "volume"}, {"Source", mount.volume}, {"Target", mount.target}};
-    const Value body = Value::Map{
-        {"Image", container.image},
-        {"Entrypoint", Value::List(1, Value("true"))},
-        {"HostConfig", Value::Map{{"NetworkMode", "none"}, {"Mounts", Value::List(1, reference)}}}
-    };
-    const auto created = engine_.call(
-        "POST",
-        "/containers/create?name=" + volume_holder_name(mount.volume),
-        body,
-        policy_.call_timeout,
-        &stop_
-    );
-    if (!created && created.error().code != ErrorCode::Conflict) {
-        return std::unexpected(created.error());
-    }
-    return {};
 }
 
 Result<Value::Map> EngineInspector::volumes(const Value& query) const {

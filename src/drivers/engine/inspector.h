@@ -30,7 +30,6 @@ private:
     Result<Value> answer(const Value& query);
     Result<Value> get(const std::string& target) const;
     Result<Value::List> containers(const Value& query) const;
-    Result<void> hold_volume(const ListedContainer& container, const ListedMount& mount) const;
     Result<Value::Map> volumes(const Value& query) const;
     Result<Value::Map> images(const Value& query) const;
     Result<Value::Map> pulls(const Value& query);

@@ -276,14 +276,24 @@ Result<void> finish_created_volumes(
         if (mount.created_volume.empty()) {
             continue;
         }
-        if (const std::string name = docker_name_of(mount); name != mount.created_volume) {
+        if (const std::string name = docker_name_of(mount);
+            mount.host_path.ends_with("/" + name + "/_data")) {
+            // A new holder lets the earlier version's image go. Meanwhile, `container` has the
+            // volume.
+            const Duration timeout = setup.policy.call_timeout;
             static_cast<void>(setup.engine.call(
-                "DELETE",
-                "/containers/" + volume_holder_name(name),
-                {},
-                setup.policy.call_timeout,
-                &setup.stop
+                "DELETE", "/containers/" + volume_holder_name(name), {}, timeout, &setup.stop
             ));
+            if (const auto held = hold_volume(
+                    setup.engine, timeout, setup.stop, name, text_at(plan.create, {"Image"})
+                );
+                !held) {
+                setup.notify(fmt::format(
+                    "Docker may prune the volume {} while the job is stopped: {}",
+                    name,
+                    held.error().message
+                ));
+            }
         }
         const std::scoped_lock lock(volume_filling_mutex);
         const auto source = plan.config.populate_volumes.find(mount.task_path);

@@ -30,13 +30,13 @@ struct CreatedVolumeSetup {
 
 /// Fills each of the task's created volumes that is empty with what the image has at the mount
 /// point, including the directory's owner and mode. A volume that is one of Docker's own is mounted
-/// by name instead, which keeps `docker volume prune` from removing it.
+/// by name instead.
 Result<void> prepare_created_volumes(
     const CreatedVolumeSetup& setup, const client::TaskSpec& task, ContainerPlan& plan
 );
 
-/// Gives new volumes to the user of the created container, which must not have started yet, and
-/// applies the option `populate_volumes`.
+/// Gives new volumes to the user of the created container, which must not have started yet, applies
+/// the option `populate_volumes`, and holds the volumes that are Docker's.
 Result<void> finish_created_volumes(
     const CreatedVolumeSetup& setup,
     const client::TaskSpec& task,
