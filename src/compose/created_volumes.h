@@ -10,7 +10,7 @@ namespace nl::compose {
 struct CreatedVolume {
     /// The host volume's name.
     std::string source;
-    /// True if other projects may also write to the volume.
+    /// True if other projects, or two versions, may write to the volume at once.
     bool is_shared{};
 };
 

@@ -28,6 +28,8 @@ struct PublishedPort {
     std::string service{};
     /// The one address of the node that the port is bound to, other than loopback; or empty.
     std::string address{};
+    /// True if the file offers a range of host ports for one container port.
+    bool is_first_of_range{};
 };
 
 /// Features that the nodes' docker plugin configuration must allow.

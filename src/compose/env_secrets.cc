@@ -5,6 +5,7 @@
 #include "compose/draft.h"
 
 #include <algorithm>
+#include <array>
 
 namespace nl::compose {
 namespace {
@@ -94,6 +95,24 @@ constexpr const char* kAddedItemsTemplate =
 {{ if not (sprig_contains (printf " %s=" $name) $imported) }}{{ $name }}={{ $value | toJSON }}
 {{ end }}{{ end }}{{ end }})";
 
+/// Returns the environment variable through which a value reaches a command. A name such as PORT or
+/// HOME would also change the program's own environment.
+std::string argument_variable(const std::string& name, const std::string& value) {
+    return looks_secret(name, value) ? name : "COMPOSE_ARGUMENT_" + name;
+}
+
+/// Returns true if the service's command or entry point has got the value from a variable.
+bool is_interpolated_argument(const Node& service, const std::string& value) {
+    const auto has_value = [&](const Node& word) {
+        return word.uses_variable && word.text.contains(value);
+    };
+    return std::ranges::any_of(std::array{"command", "entrypoint"}, [&](const char* key) {
+        const Node* words = service.find(key);
+        return words != nullptr &&
+               (has_value(*words) || std::ranges::any_of(words->items, has_value));
+    });
+}
+
 enum class ItemUse : unsigned char { Environment, Arguments };
 
 Result<void> add_env_template(
@@ -112,7 +131,9 @@ Result<void> add_env_template(
             ->sources.merge(sources_of_value(draft, pairs, {name, value}));
         data +=
             is_required
-                ? fmt::format("{}={{{{ .{}.Value | toJSON }}}}\n", name, item)
+                ? fmt::format(
+                      "{}={{{{ .{}.Value | toJSON }}}}\n", argument_variable(name, value), item
+                  )
                 : fmt::format(
                       "{{{{ with .{} }}}}{}={{{{ .Value | toJSON }}}}{{{{ end }}}}\n", item, name
                   );
@@ -137,19 +158,25 @@ public:
     ExternalValues(const Draft& draft, const Node& service) : project_(draft.project) {
         if (const Node* own = service.find("environment")) {
             for (const Node& one : own->items) {
-                written_.emplace(one.name, one.text);
+                written_.emplace(
+                    std::pair<std::string_view, std::string_view>(one.name, one.text),
+                    one.uses_variable
+                );
             }
         }
     }
 
     bool contains(const std::string& name, const std::string& value) const {
-        return !written_.contains({name, value}) || project_.interpolated_texts.contains(value) ||
-               project_.interpolated_texts.contains(name + "=" + value);
+        const auto written = written_.find({name, value});
+        return written == written_.end() ||
+               (written->second && (project_.interpolated_texts.contains(value) ||
+                                    project_.interpolated_texts.contains(name + "=" + value)));
     }
 
 private:
     const Project& project_;
-    std::set<std::pair<std::string_view, std::string_view>> written_;
+    /// Says for each name and value in `environment` whether it uses a variable.
+    std::map<std::pair<std::string_view, std::string_view>, bool> written_;
 };
 
 void note_copied_secret(Draft& draft, const Node& service, const std::string& name) {
@@ -220,22 +247,37 @@ Result<EnvPairs> move_env_to_variable(
 Result<void> move_arguments_to_variable(Draft& draft, const Node& service, HclBody& task) {
     EnvPairs moved;
     std::size_t noted = 0;
-    for (const auto& [name, value] : draft.project.substitutions) {
-        if (value.size() < kArgumentSecretBytesMin || !looks_secret(name, value)) {
+    // One value may be a part of another, and also of a variable's name. So the longest goes first,
+    // and each leaves a mark that no value contains.
+    EnvPairs candidates(draft.project.substitutions.begin(), draft.project.substitutions.end());
+    std::ranges::stable_sort(candidates, std::greater(), [](const auto& one) {
+        return one.second.size();
+    });
+    std::map<std::string, std::string> references;
+    for (const auto& [name, value] : candidates) {
+        const bool is_secret = looks_secret(name, value);
+        const bool moves = is_secret || (draft.builds && is_interpolated_argument(service, value) &&
+                                         !draft.deployment->registered_arguments.contains(value));
+        if (value.size() < kArgumentSecretBytesMin || !moves) {
             continue;
         }
         const std::string literal = hcl_text(value);
         const std::string escaped = literal.substr(1, literal.size() - 2);
-        // Nodes expand the task's environment variables in these attributes.
-        if (draft.builds &&
-            task.replace_in_lists({"args", "entrypoint"}, escaped, "$${" + name + "}")) {
+        const std::string mark = "\1" + std::string(moved.size(), '\2') + "\3";
+        if (draft.builds && task.replace_in_lists({"args", "entrypoint"}, escaped, mark)) {
             moved.emplace_back(name, value);
+            references[mark] = "$${" + argument_variable(name, value) + "}";
         }
-        if (noted < kSecretNotesMax && task.str().contains(escaped)) {
+        if (is_secret && noted < kSecretNotesMax && task.str().contains(escaped)) {
             note_copied_secret(draft, service, name);
             ++noted;
         }
     }
+    // Nodes expand the task's environment variables in these attributes.
+    for (const auto& [mark, reference] : references) {
+        task.replace_in_lists({"args", "entrypoint"}, mark, reference);
+    }
+    std::ranges::sort(moved);
     return add_env_template(draft, service, moved, ItemUse::Arguments, task);
 }
 

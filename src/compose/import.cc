@@ -9,6 +9,7 @@
 #include "compose/services/order.h"
 #include "compose/services/service.h"
 #include "compose/services/spread.h"
+#include "compose/value_parsers.h"
 #include "compose/web_port.h"
 #include "jobspec/capabilities.h"
 
@@ -66,9 +67,14 @@ void add_ports(const Draft& draft, const std::string& hostname, HclBody& group) 
 
 /// Adds the group's policies. As in Compose, one failing container does not stop the others, and
 /// image pulls may be slow.
-void add_policies(const Draft& draft, bool ends, bool may_overlap, HclBody& group) {
+void add_policies(const Draft& draft, std::span<const Step> steps, bool overlaps, HclBody& group) {
+    const bool ends = std::ranges::all_of(steps, &Step::ends);
+    const bool runs_once = std::ranges::all_of(steps, &Step::runs_once);
+    if (ends && std::ranges::any_of(steps, &Step::runs_once)) {
+        group.block("reschedule").set("attempts", "0");
+    }
     HclBody& restart = group.block("restart");
-    restart.set("attempts", ends ? "3" : "10");
+    restart.set("attempts", runs_once ? "0" : ends ? "3" : "10");
     restart.set_text("interval", "5m");
     restart.set_text("delay", "5s");
     restart.set(
@@ -82,12 +88,8 @@ void add_policies(const Draft& draft, bool ends, bool may_overlap, HclBody& grou
         update.set("healthy_deadline", "\"15m\" # allows time to pull the images");
         update.set_text("progress_deadline", "20m");
         if (draft.builds) {
-            // Two versions can share neither a fixed port nor a database's files.
-            const bool overlaps =
-                may_overlap && !draft.needs.volumes && draft.volumes.empty() &&
-                std::ranges::all_of(draft.ports, [](const auto& port) { return port.host == 0; });
             set_replacement(update, overlaps, kServiceMinHealthyTime);
-            if (overlaps) {
+            if (overlaps && draft.volumes.empty()) {
                 add_spare_instances(group);
             }
         }
@@ -304,19 +306,48 @@ Result<std::vector<SeparateService>> separate_services(
     return out;
 }
 
-/// Adds the draft's ports, policies and volumes to the group that runs `steps`.
-void fill_group(
-    const Draft& draft, std::span<const Step> steps, HclBody web, HclBody tasks, HclBody& group
-) {
+/// Returns the service's `update_config.order`, or null.
+const Node* update_order(const Step& step) {
+    const Node* deploy = step.service->find("deploy");
+    const Node* update = deploy == nullptr ? nullptr : deploy->find("update_config");
+    return update == nullptr ? nullptr : update->find("order");
+}
+
+/// Returns true if the group's new version starts before the old one stops.
+bool versions_overlap(Draft& draft, std::span<const Step> steps, bool is_web) {
     // Any service but the web server may be a worker, a scheduler or a queue, which must not run
     // twice.
-    const bool may_overlap = !web.empty() && std::ranges::count(steps, false, &Step::ends) == 1;
+    const bool is_possible =
+        is_web && std::ranges::count(steps, false, &Step::ends) == 1 && !draft.needs.volumes &&
+        std::ranges::all_of(draft.ports, [](const auto& port) { return port.host == 0; });
+    // A volume may have a database's files, so sharing it needs the user's word.
+    bool is_wanted = draft.volumes.empty();
+    for (const Step& step : steps) {
+        const Node* order = step.ends ? nullptr : update_order(step);
+        is_wanted = order == nullptr ? is_wanted : order->text == "start-first";
+        if (order != nullptr && is_wanted && !is_possible) {
+            draft.note(
+                *order,
+                "{}: the old version stops first, because only the web service of `deploy` can run "
+                "twice, and only in a group of its own without a fixed port or a path of the node",
+                step.service->name
+            );
+        }
+    }
+    return is_possible && (is_wanted || draft.deployment->starts_first);
+}
+
+/// Adds the draft's ports, policies and volumes to the group that runs `steps`.
+void fill_group(
+    Draft& draft, std::span<const Step> steps, HclBody web, HclBody tasks, HclBody& group
+) {
+    const bool overlaps = versions_overlap(draft, steps, !web.empty());
     add_constraints(draft, group);
     add_ports(draft, draft.spread ? hostname_of(draft, steps.front()) : "", group);
     group.append(std::move(web));
-    add_policies(draft, std::ranges::all_of(steps, &Step::ends), may_overlap, group);
+    add_policies(draft, steps, overlaps, group);
     for (const auto& [label, volume] : draft.volumes) {
-        add_created_volume(group, label, volume);
+        add_created_volume(group, label, {volume.source, volume.is_shared || overlaps});
     }
     group.append(std::move(tasks));
 }
@@ -351,7 +382,7 @@ Result<void> add_separate_groups(
         draft.volumes = one.volumes;
         draft.log_megabytes = one.log_megabytes;
         draft.restarts = one.restarts;
-        note_static_ports(draft, step);
+        NL_TRY_VOID(check_static_ports(draft, step));
         HclBody& group = job.block("group", {name});
         // Without a count, `deploy` keeps that of `job scale`.
         if (draft.deployment == nullptr || sets_replicas(*step.service)) {
@@ -427,6 +458,17 @@ Result<Import> import_project(const Request& request, const World& world) {
             draft.finite_services.insert(step.service);
         }
         NL_TRY_VOID(check_external_access(draft, *step.service));
+        // The default of the nodes' max_kill_timeout.
+        constexpr Duration kBatchGracePeriodMax = seconds(30);
+        if (const Node* grace = step.service->find("stop_grace_period");
+            ends && grace != nullptr && read_duration(grace->text) > kBatchGracePeriodMax) {
+            return draft.input_error(
+                *grace,
+                "{}: stop_grace_period may be at most 30s if all services run to completion; for "
+                "more, set kill_timeout in the job file, and max_kill_timeout on the nodes",
+                step.service->name
+            );
+        }
     }
     HclBody file;
     file.comment(fmt::format("Generated from {}.", project.sources.front().name));

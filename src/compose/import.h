@@ -62,6 +62,8 @@ struct ServiceSettings {
     bool has_replicas{};
     /// True if it asks for a GPU only with `runtime: nvidia`.
     bool prefers_gpu{};
+    /// True if a Compose file of the environment sets its image.
+    bool has_own_image{};
 };
 
 struct Import {

@@ -27,6 +27,7 @@ constexpr std::string_view kNoCounterpart = "is ignored: jobs have no equivalent
 constexpr std::string_view kDesktop = "is ignored: it applies only to other operating systems";
 constexpr std::string_view kOneNetwork =
     "is ignored: a job's containers share a single private network";
+constexpr std::string_view kInUpdateBlock = "is ignored: use the group's update block";
 /// Marks keys that start work in Compose. Ignoring one would leave that work undone.
 constexpr std::string_view kStartsWork = "!";
 /// Marks keys whose effect a job has by default, or that only inform readers and Compose tools.
@@ -139,8 +140,13 @@ constexpr std::array kServiceKeys{
         "is ignored: use interval in the restart block, which is set to 5m",
         "5m"},
     Key{"deploy.rollback_config", "is ignored: use auto_revert in the group's update block"},
-    Key{"deploy.update_config",
-        "is ignored: use the group's update block, which updates all containers together"},
+    Key{"deploy.update_config"},
+    Key{"deploy.update_config.delay", kInUpdateBlock},
+    Key{"deploy.update_config.failure_action", kInUpdateBlock},
+    Key{"deploy.update_config.max_failure_ratio", kInUpdateBlock},
+    Key{"deploy.update_config.monitor", kInUpdateBlock},
+    Key{"deploy.update_config.order"},
+    Key{"deploy.update_config.parallelism", kInUpdateBlock},
     Key{"develop", kNeedless},
     Key{"device_cgroup_rules", "is ignored: list the devices under devices"},
     Key{"devices"},

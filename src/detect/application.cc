@@ -411,14 +411,24 @@ private:
         if (has_postgres && tree_.has("artisan")) {
             out_.environment = {{"DB_CONNECTION", "pgsql"}};
         }
-        if (has_postgres && !plan.ignores_database_url.empty()) {
+        const bool uses_postgres = has_postgres && plan.ignores_database_url.empty();
+        if (has_postgres && !uses_postgres) {
             out_.notes.push_back(fmt::format(
-                "{} does not read DATABASE_URL, so the application will not use PostgreSQL, and an "
-                "SQLite database is lost with each version. Configure the database from that "
-                "variable.",
+                "{} does not read DATABASE_URL, so the application will not use PostgreSQL. "
+                "Configure the database from that variable.",
                 plan.ignores_database_url
             ));
         }
+        const bool uses_sqlite =
+            plan.uses_sqlite || !plan.temporary_database.empty() ||
+            (!plan.migration.empty() &&
+             expr::contains_match(
+                 tree_.text("config/database.yml") + tree_.text(".env.example") +
+                     tree_.text("prisma/schema.prisma"),
+                 R"(^\s*(adapter:|DB_CONNECTION=|provider\s*=)\s*"?sqlite)"
+             ));
+        out_.has_transient_sqlite =
+            uses_sqlite && !uses_postgres && options_.volumes.empty() && !options_.release;
         if (has_postgres || !options_.volumes.empty()) {
             out_.release = plan.migration;
         } else if (plan.needs_database_url && !options_.release) {
@@ -427,18 +437,13 @@ private:
                 "database, set it with nomad-lite var set, and use -release \"{}\".",
                 plan.migration
             );
-        } else if (!plan.migration.empty() && !options_.release) {
+        } else if (!plan.migration.empty() && !options_.release && !uses_sqlite) {
             out_.data_warning = fmt::format(
-                "No database is set up, and files in the container, such as an SQLite database, "
-                "are lost with each version. To keep data, deploy with "
-                "-with postgres or -volume PATH. For an external database, use -release \"{}\".",
+                "No database is set up, so no migration runs. Deploy with -with postgres, or for "
+                "an "
+                "external database with -release \"{}\".",
                 plan.migration
             );
-        } else if (plan.uses_sqlite && !options_.release) {
-            out_.data_warning =
-                "Files in the container, such as the SQLite database, are lost with each version. "
-                "To keep the database, put it in a directory of its own, and deploy with -volume "
-                "PATH.";
         }
     }
 

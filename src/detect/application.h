@@ -47,6 +47,8 @@ struct DeployOptions {
     /// True if the user supplied an existing image.
     bool has_image{};
     bool spread{};
+    /// True if two versions may write to the web service's volumes at once.
+    bool starts_first{};
     /// The values of -f, -profile and -env-file.
     std::vector<std::string> compose_files{};
     std::vector<std::string> profiles{};
@@ -126,6 +128,8 @@ struct Application {
     PostgresDriver postgres_driver{};
     /// Warnings, such as files that are ignored.
     std::vector<std::string> notes{};
+    /// True if the application keeps an SQLite database in the container's own files.
+    bool has_transient_sqlite{};
     /// A warning that the application has no lasting database, which is worth repeating.
     std::string data_warning{};
     /// A warning that the source expects a server that will not be there. Such an application may

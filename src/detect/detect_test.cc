@@ -71,6 +71,7 @@ StringMap generate(const StringMap& files, const DeployOptions& options) {
     for (const std::string& warning : {found->data_warning, found->service_warning}) {
         output += warning.empty() ? "" : warning + "\n";
     }
+    output += found->has_transient_sqlite ? "Its SQLite database would not last.\n" : "";
     const auto job = job_file_text(*found, options);
     EXPECT_TRUE(job.has_value());
     return {

@@ -45,6 +45,7 @@ constexpr OptionField<std::vector<std::string>> kListOptions[] = {
 constexpr OptionField<bool> kFlagOptions[] = {
     {"compose", &DeployOptions::compose},
     {"spread", &DeployOptions::spread},
+    {"start-first", &DeployOptions::starts_first},
     {"groups", &DeployOptions::separates_services},
     {"image", &DeployOptions::has_image},
     {"private-network", &DeployOptions::has_private_network},

@@ -71,19 +71,20 @@ public:
         if (listens) {
             compose::add_web_service(group, options_.name, "http", hosts(), application_.health);
         }
+        const bool shares_volumes = options_.starts_first && application_.workers.empty();
+        const bool overlaps = listens && !has_fixed_port() && (volumes_.empty() || shares_volumes);
         if (is_periodic()) {
             // A failed command may have done a part of its work, such as sending mail.
             group.block("restart").set("attempts", "0");
             group.block("reschedule").set("attempts", "0");
         } else {
-            const bool overlaps = listens && !has_fixed_port() && volumes_.empty();
             compose::set_replacement(group.block("update"), overlaps);
-            if (overlaps) {
+            if (overlaps && volumes_.empty()) {
                 compose::add_spare_instances(group);
             }
         }
         for (const auto& [label, path] : volumes_) {
-            compose::add_created_volume(group, label, {options_.name + "_" + label});
+            compose::add_created_volume(group, label, {options_.name + "_" + label, overlaps});
         }
         add_task(group.block("task", {part}), application_.command, listens);
         for (const auto& [name, command] : application_.workers) {

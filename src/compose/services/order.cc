@@ -72,6 +72,7 @@ public:
         }
         assign_lifecycle_hooks();
         for (std::size_t i = 0; i < steps_.size(); ++i) {
+            steps_[i].runs_once = runs_once(i);
             steps_[i].after = after(i);
         }
         return std::move(steps_);
@@ -224,6 +225,20 @@ private:
                std::ranges::any_of(awaited_[step], [](const Wait& wait) {
                    return wait.condition == "service_completed_successfully";
                });
+    }
+
+    bool runs_once(std::size_t step) const {
+        const std::string restart = restart_of(*steps_[step].service);
+        const auto is_ready = [&](const Wait& wait) {
+            const Step& other = steps_[wait.step];
+            return other.ends ||
+                   (wait.condition == "service_healthy" && has_healthcheck(*other.service));
+        };
+        // In one group, a final failure stops the other services too. The next attempt would again
+        // start before a database that it does not await.
+        const bool may_fail = draft_.spread || (steps_[step].hook != "poststart" &&
+                                                std::ranges::all_of(waits_[step], is_ready));
+        return steps_[step].ends && may_fail && (restart.empty() || is_one_of(restart, kNever));
     }
 
     /// Returns true if the service has clients, either external or in another container.

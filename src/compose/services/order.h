@@ -19,6 +19,9 @@ struct Step {
     bool ends{};
     /// True if the service restarts after any exit. Otherwise, a successful exit is final.
     bool restarts{};
+    /// True if it runs to completion, and does not ask for a restart after a failure. It may have
+    /// done a part of its work by then.
+    bool runs_once{};
     /// The `hook` and `sidecar` settings of the task's `lifecycle` block; `hook` is "" for a main
     /// task.
     std::string hook;

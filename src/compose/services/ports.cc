@@ -65,13 +65,13 @@ class Publisher {
 public:
     Publisher(Draft& draft, const Node& service) : draft_(draft), service_(service) {}
 
-    std::vector<std::string> publish() {
+    Result<std::vector<std::string>> publish() {
         const Node* ports = service_.find("ports");
         if (ports == nullptr) {
-            return {};
+            return std::vector<std::string>();
         }
         for (const Node& port : ports->items) {
-            add(port);
+            NL_TRY_VOID(add(port));
         }
         name_all();
         std::vector<std::string> labels;
@@ -86,32 +86,32 @@ public:
     }
 
 private:
-    void add(const Node& node) {
+    Result<void> add(const Node& node) {
         const WrittenPort written =
             node.kind == Node::Kind::Map ? port_of(node) : port_of_text(node.text);
         const auto inside = read_range(written.inside);
         const auto host = written.host.empty() ? inside : read_range(written.host);
         if (!inside || !host) {
-            draft_.note(node, "{}: ignoring an invalid port mapping", service_.name);
-            return;
+            return draft_.input_error(
+                node, "{}: invalid port mapping; write one such as \"8080:80\"", service_.name
+            );
         }
         const std::string address =
             is_any(written.address) || is_loopback(written.address) ? "" : written.address;
-        if (host->count() > kPortRangeMax) {
-            draft_.note(
+        if (inside->count() > kPortRangeMax) {
+            return draft_.input_error(
                 node,
-                "{}: ignoring a range of {} ports, which is too large to publish; use network_mode "
-                "= \"host\" in the task's config instead",
+                "{}: a range may have {} ports, but this one has {}; use network_mode: host "
+                "instead",
                 service_.name,
-                host->count()
+                kPortRangeMax,
+                inside->count()
             );
-            return;
         }
         if (host->count() != inside->count() && inside->count() != 1) {
-            draft_.note(
+            return draft_.input_error(
                 node, "{}: the host and container port ranges have different lengths", service_.name
             );
-            return;
         }
         // Compose files publish these ports for a developer's tools, but a node is a server.
         const bool is_closed =
@@ -127,10 +127,9 @@ private:
                 inside->first
             );
             if (draft_.is_swarm) {
-                return;
+                return {};
             }
         }
-        // A host range for a single container port becomes a dynamic port.
         const bool is_productions =
             !written.host.empty() && draft_.belongs_to_production(node, written.host);
         if (is_productions) {
@@ -143,8 +142,7 @@ private:
                 draft_.world.environment
             );
         }
-        const bool chosen =
-            written.host.empty() || host->count() != inside->count() || is_productions;
+        const bool chosen = written.host.empty() || is_productions;
         for (std::int64_t i = 0; i < inside->count(); ++i) {
             const PublishedPort port{
                 .label = "",
@@ -152,7 +150,8 @@ private:
                 .inside = inside->first + i,
                 .loopback = is_closed || is_loopback(written.address),
                 .service = service_.name,
-                .address = address
+                .address = address,
+                .is_first_of_range = host->count() != inside->count()
             };
             // One mapping forwards both TCP and UDP, so duplicates are merged.
             const bool known = std::ranges::any_of(own_, [&](const PublishedPort& other) {
@@ -163,6 +162,7 @@ private:
                 own_.push_back(port);
             }
         }
+        return {};
     }
 
     /// Labels the ports. A service's only port is labeled with the service's name.
@@ -193,7 +193,7 @@ bool is_database_port(std::int64_t port) {
     return std::ranges::count(kDatabasePorts, port) > 0;
 }
 
-std::vector<std::string> publish_ports(Draft& draft, const Node& service) {
+Result<std::vector<std::string>> publish_ports(Draft& draft, const Node& service) {
     return Publisher(draft, service).publish();
 }
 

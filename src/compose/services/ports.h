@@ -11,6 +11,6 @@ namespace nl::compose {
 bool is_database_port(std::int64_t port);
 
 /// Adds the service's published ports to the group's network and returns their labels.
-std::vector<std::string> publish_ports(Draft& draft, const Node& service);
+Result<std::vector<std::string>> publish_ports(Draft& draft, const Node& service);
 
 }  // namespace nl::compose

@@ -131,6 +131,11 @@ public:
         if (draft_.restarts && !step_.restarts && !step_.ends) {
             task.block("restart").set_text("mode", "until_success");
         }
+        if (step_.runs_once && !draft_.spread) {
+            HclBody& restart = task.block("restart");
+            restart.set("attempts", "0");
+            restart.set_text("mode", "fail");
+        }
         if (!step_.hook.empty()) {
             HclBody& lifecycle = task.block("lifecycle");
             lifecycle.set_text("hook", step_.hook);
@@ -141,7 +146,7 @@ public:
         HclBody& config = task.block("config");
         HclBody files;
         NL_TRY_VOID(add_container(config));
-        add_network(config);
+        NL_TRY_VOID(add_network(config));
         add_options(config);
         add_namespaces(config);
         add_mounts(draft_, service_, files, config);
@@ -184,14 +189,6 @@ private:
         constexpr Duration kDefaultGracePeriod = seconds(10);
         const Duration time = time_of(service_, "stop_grace_period", kDefaultGracePeriod);
         task.set_text("kill_timeout", duration_text(time));
-        if (time > seconds(30)) {
-            draft_.note(
-                *service_.find("stop_grace_period"),
-                "{}: stop_grace_period is capped by the client's max_kill_timeout, which defaults "
-                "to 30s",
-                service_.name
-            );
-        }
     }
 
     Result<std::vector<std::string>> words_of(const char* key) {
@@ -221,6 +218,10 @@ private:
             );
         }
         config.set("image", variable.empty() ? hcl_text(image) : "var." + variable);
+        const Node* written = service_.find("image");
+        draft_.settings[service_.name].has_own_image =
+            written != nullptr && !draft_.world.environment.empty() &&
+            !is_shared_setting(draft_.project, draft_.world, *written);
         const std::string policy = service_.text_at("pull_policy");
         constexpr std::array<std::string_view, 5> kWhereMissing{
             "", "missing", "if_not_present", "build", "never"
@@ -258,7 +259,7 @@ private:
         return {};
     }
 
-    void add_network(HclBody& config) {
+    Result<void> add_network(HclBody& config) {
         const std::string mode = service_.text_at("network_mode");
         const std::string other = other_service(draft_.project, mode);
         const bool is_foreign = mode.starts_with("container:");
@@ -272,9 +273,9 @@ private:
                     other.empty() ? "of another service" : "at " + other
                 );
             }
-            return;
+            return {};
         }
-        const std::vector<std::string> ports = publish_ports(draft_, service_);
+        NL_TRY(const std::vector<std::string> ports, publish_ports(draft_, service_));
         const bool only_first = step_.replicas > 1 && !ports.empty();
         if (only_first) {
             config.set("ports", fmt::format("task.value == 1 ? {} : []", hcl_list(ports)));
@@ -291,6 +292,7 @@ private:
             config.set_text("network_mode", "tasks");
             config.set_list("network_aliases", aliases());
         }
+        return {};
     }
 
     /// Returns the additional names by which other containers reach this service.
@@ -679,7 +681,7 @@ private:
             );
             return;
         }
-        if (how == "no" || how == "false" || how == "none") {
+        if ((how == "no" || how == "false" || how == "none") && !step_.runs_once) {
             draft_.note(
                 *written,
                 "{}: the task is restarted if it fails, although the compose file disables "

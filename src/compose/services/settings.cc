@@ -1,5 +1,6 @@
 #include "compose/services/settings.h"
 
+#include "compose/env_secrets.h"
 #include "compose/environment.h"
 #include "compose/reading/env_file.h"
 #include "compose/reading/paths.h"
@@ -95,6 +96,33 @@ Result<bool> is_switched_on(const World& world, std::string_view name) {
     return is_on;
 }
 
+/// Returns the shell's variables that a copy must not get. A tool such as direnv loads production's
+/// .env into the shell, where it would win over the copy's own file.
+std::set<std::string, std::less<>> variables_of_production(const World& world) {
+    const auto values_in = [&](const std::string& path) {
+        std::map<std::string, std::string> out;
+        const Lookup unset = [](std::string_view) { return std::optional<std::string>(); };
+        const auto entries =
+            read_env_file(read_text(world, path).value_or(""), path, unset, [](int, auto) {});
+        for (const EnvEntry& entry : entries.value_or(std::vector<EnvEntry>())) {
+            out[entry.name] = entry.value.value_or("");
+        }
+        return out;
+    };
+    const std::string own_path = own_secrets_file(world, ".env");
+    std::set<std::string, std::less<>> out;
+    if (own_path == ".env") {
+        return out;
+    }
+    const auto own = values_in(own_path);
+    for (const auto& [name, value] : values_in(".env")) {
+        if ((own.contains(name) || looks_secret(name, value)) && world.variable(name) == value) {
+            out.insert(name);
+        }
+    }
+    return out;
+}
+
 }  // namespace
 
 void note_unset(Notes& notes, std::string_view path, int line, std::string_view name) {
@@ -139,8 +167,8 @@ Result<Lookup> with_env_files(
 
 Result<Settings> find_settings(const Request& request, const World& world, Notes& notes) {
     Settings out{.files = request.files, .profiles = request.profiles, .variables = {}};
-    out.variables = [&world](std::string_view name) {
-        auto value = world.variable(name);
+    out.variables = [&world, hidden = variables_of_production(world)](std::string_view name) {
+        auto value = hidden.contains(name) ? std::nullopt : world.variable(name);
         return value || name != "PWD" ? value : std::optional(world.working_directory);
     };
     std::vector<std::string> env_files = request.env_files;

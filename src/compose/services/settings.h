@@ -55,6 +55,11 @@ struct Deployment {
     std::string node{};
     /// Looks up a variable that neither the environment nor an env file sets. May be empty.
     Lookup remembered_variable{};
+    /// Treats the web service as if it had `update_config.order: start-first`.
+    bool starts_first{};
+    /// The arguments and entry points of the registered job. Moving a value that they already show
+    /// would only restart the service.
+    std::string registered_arguments{};
 };
 
 struct Request {

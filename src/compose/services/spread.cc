@@ -64,12 +64,26 @@ Result<Step> separate_step(Draft& draft, const Step& step) {
     }
     // Swarm restarts a service after any exit.
     const bool restarts = !step.ends && (draft.is_swarm || step.restarts);
-    return Step{.service = step.service, .ends = step.ends, .restarts = restarts};
+    return Step{
+        .service = step.service,
+        .ends = step.ends,
+        .restarts = restarts,
+        .runs_once = step.runs_once
+    };
 }
 
-void note_static_ports(Draft& draft, const Step& step) {
+Result<void> check_static_ports(Draft& draft, const Step& step) {
     const Node& service = *step.service;
     for (const PublishedPort& port : draft.ports) {
+        if (port.host > 0 && step.replicas > 1 && port.is_first_of_range) {
+            return draft.input_error(
+                service,
+                "{}: its replicas cannot take their ports from a range; write \"{}\" alone to give "
+                "each a free port, or publish the service under a host name",
+                service.name,
+                port.inside
+            );
+        }
         if (port.host > 0 && step.replicas > 1) {
             draft.note(
                 service,
@@ -81,6 +95,7 @@ void note_static_ports(Draft& draft, const Step& step) {
             );
         }
     }
+    return {};
 }
 
 }  // namespace nl::compose

@@ -13,6 +13,6 @@ std::vector<std::string> private_names(const Draft& draft, const Node& service);
 Result<Step> separate_step(Draft& draft, const Step& step);
 
 /// Call once the draft has the service's ports.
-void note_static_ports(Draft& draft, const Step& step);
+Result<void> check_static_ports(Draft& draft, const Step& step);
 
 }  // namespace nl::compose
