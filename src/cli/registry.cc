@@ -157,6 +157,8 @@ Registry make_registry() {
     NL_COMMANDS(add_change_commands);
     NL_COMMANDS(add_copy_files_command);
     NL_COMMANDS(add_down_command);
+    NL_COMMANDS(add_refresh_command);
+    NL_COMMANDS(add_rotate_password_command);
     NL_COMMANDS(add_instance_commands);
     NL_COMMANDS(add_job_switch_commands);
     NL_COMMANDS(add_port_forward_command);

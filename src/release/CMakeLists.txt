@@ -1,1 +1,1 @@
-nl_module(release pure BRIEF_OPTIMISING DEPS base crypto hcl expr compose detect)
+nl_module(release pure BRIEF_OPTIMISING DEPS base crypto hcl expr model wire compose detect)

@@ -1,11 +1,11 @@
 #include "release/environments.h"
 
 #include "base/strings.h"
-#include "base/value_access.h"
 #include "compose/environment.h"
 #include "detect/label.h"
 #include "expr/capture_adapter.h"
 #include "release/import_record.h"
+#include "release/job_parts.h"
 #include "release/version_values.h"
 
 #include <fmt/format.h>
@@ -25,89 +25,55 @@ bool is_environment_name(std::string_view name) {
            !name.ends_with("-postgres") && !name.ends_with("-redis");
 }
 
-/// A block of a driver's options is a map or a list, depending on the client that submitted it.
-Value::List blocks_at(const Value& config, const char* key) {
-    const Value& found = value_or_null_at(config, {key});
-    return found.as_map() != nullptr ? Value::List(1, found) : list_at(config, {key});
-}
-
-void add_written_source(const std::string& source, std::set<std::string>& to) {
-    if (!source.starts_with('/')) {
-        to.insert("the volume " + source);
-    } else if (!compose::is_system_path(source)) {
-        to.insert("the path " + source);
+void add_service_claims(const model::Service& service, std::set<std::string>& to) {
+    if (!service.name.empty() && !service.name.contains("${")) {
+        to.insert("the service name " + service.name);
     }
-}
-
-void add_service_claims(const Value& owner, std::set<std::string>& to) {
-    for (const Value& service : list_at(owner, {"Services"})) {
-        if (const std::string name = text_at(service, {"Name"});
-            !name.empty() && !name.contains("${")) {
-            to.insert("the service name " + name);
-        }
-        for (const Value& publish : list_at(service, {"Publish"})) {
-            for (const char* key : {"Hosts", "RedirectFrom"}) {
-                for (const std::string& host : text_list_at(publish, {key})) {
-                    to.insert("the host name " + host);
-                }
-            }
-            if (const std::int64_t port = int_at(publish, {"Port"}); port > 0) {
-                to.insert(fmt::format("the port {}", port));
+    for (const model::ServicePublish& publish : service.publish) {
+        for (const auto* hosts : {&publish.hosts, &publish.redirect_from}) {
+            for (const std::string& host : *hosts) {
+                to.insert("the host name " + host);
             }
         }
-    }
-}
-
-void add_mount_claims(const Value& task, bool counts_reads, std::set<std::string>& to) {
-    const Value& config = value_or_null_at(task, {"Config"});
-    for (const Value& mount : blocks_at(config, "mount")) {
-        const std::string source = text_at(mount, {"source"});
-        if (!source.empty() && (counts_reads || !flag_at(mount, {"readonly"}))) {
-            add_written_source(source, to);
-        }
-    }
-    for (const std::string& mount : text_list_at(config, {"volumes"})) {
-        const bool is_read_only = expr::contains_match(mount, R"(:[^:]*:(.*,)?ro(,|\z))");
-        if (mount.starts_with('/') && (counts_reads || !is_read_only)) {
-            add_written_source(mount.substr(0, mount.find(':')), to);
+        if (publish.port > 0) {
+            to.insert(fmt::format("the port {}", publish.port));
         }
     }
 }
 
-bool writes_to_volume(const Value& group, const std::string& label) {
-    return std::ranges::any_of(list_at(group, {"Tasks"}), [&](const Value& task) {
-        return std::ranges::any_of(list_at(task, {"VolumeMounts"}), [&](const Value& mount) {
-            return text_at(mount, {"Volume"}) == label && !flag_at(mount, {"ReadOnly"});
-        });
-    });
+void add_task_claims(
+    const model::TaskGroup& group,
+    const model::Task& task,
+    bool counts_reads,
+    std::set<std::string>& to
+) {
+    for (const TaskMount& mount : mounts_of(group, task)) {
+        if ((counts_reads || mount.is_writable) && !compose::is_system_path(mount.source)) {
+            to.insert((mount.source.starts_with('/') ? "the path " : "the volume ") + mount.source);
+        }
+    }
+    for (const model::Template& file : task.templates) {
+        for (const std::string& path :
+             expr::all_captures(file.embedded_tmpl, R"re("(nomad/jobs/[\w~/-]+)")re")) {
+            to.insert("the variable " + path);
+        }
+    }
 }
 
 /// Returns what no other job should use too. Data that the job only reads needs `counts_reads`.
-std::set<std::string> claims_of(const Value& job, bool counts_reads) {
+std::set<std::string> claims_of(const model::Job& job, bool counts_reads) {
     std::set<std::string> out;
-    for (const Value& group : list_at(job, {"TaskGroups"})) {
-        add_service_claims(group, out);
-        for (const Value& network : list_at(group, {"Networks"})) {
-            for (const Value& port : list_at(network, {"ReservedPorts"})) {
-                out.insert(fmt::format("the port {}", int_at(port, {"Value"})));
+    for (const model::TaskGroup& group : job.task_groups) {
+        for (const model::Service* service : services_of(group)) {
+            add_service_claims(*service, out);
+        }
+        for (const model::NetworkResource& network : group.networks) {
+            for (const model::Port& port : network.reserved_ports) {
+                out.insert(fmt::format("the port {}", port.value));
             }
         }
-        for (const auto& [label, volume] : detect::members_at(group, {"Volumes"})) {
-            if (counts_reads ||
-                (!flag_at(volume, {"ReadOnly"}) && writes_to_volume(group, label))) {
-                add_written_source(text_at(volume, {"Source"}), out);
-            }
-        }
-        for (const Value& task : list_at(group, {"Tasks"})) {
-            add_service_claims(task, out);
-            add_mount_claims(task, counts_reads, out);
-            for (const Value& file : list_at(task, {"Templates"})) {
-                for (const std::string& path : expr::all_captures(
-                         text_at(file, {"EmbeddedTmpl"}), R"re("(nomad/jobs/[\w~/-]+)")re"
-                     )) {
-                    out.insert("the variable " + path);
-                }
-            }
+        for (const model::Task& task : group.tasks) {
+            add_task_claims(group, task, counts_reads, out);
         }
     }
     return out;
@@ -171,6 +137,7 @@ detect::DeployOptions options_for_environment(const detect::DeployOptions& produ
         .compose = production.compose,
         .has_image = production.has_image,
         .spread = production.spread,
+        .starts_first = production.starts_first,
         .compose_files = production.compose_files,
         .profiles = production.profiles,
         .image_port = production.image_port,
@@ -186,11 +153,18 @@ detect::DeployOptions options_for_environment(const detect::DeployOptions& produ
     return out;
 }
 
-std::vector<std::string> shared_with_production(const Value& environment, const Value& production) {
+std::vector<std::string> shared_with_production(
+    const model::Job& copy, const Project& project, const std::vector<model::Job>& production
+) {
+    std::set<std::string> taken;
+    for (const model::Job& job : production) {
+        taken.merge(claims_of(job, true));
+    }
+    for (const std::string& volume : project.environment("").volumes) {
+        taken.insert("the volume " + volume);
+    }
     std::vector<std::string> out;
-    std::ranges::set_intersection(
-        claims_of(environment, false), claims_of(production, true), std::back_inserter(out)
-    );
+    std::ranges::set_intersection(claims_of(copy, false), taken, std::back_inserter(out));
     return out;
 }
 

@@ -5,6 +5,8 @@
 #include "base/error.h"
 #include "base/value.h"
 #include "detect/application.h"
+#include "model/job/job.h"
+#include "release/project.h"
 
 #include <string>
 #include <string_view>
@@ -32,8 +34,11 @@ EnvironmentJob split_environment_job(std::string_view job);
 /// application, and none that lead to its host names, values or data.
 detect::DeployOptions options_for_environment(const detect::DeployOptions& production);
 
-/// Names what both jobs would use, such as "the port 5432". The jobs are in the API's form.
-std::vector<std::string> shared_with_production(const Value& environment, const Value& production);
+/// Names what the job of an environment would use that is production's, such as "the port 5432".
+/// `production` has its job as it is registered, and as its file describes it.
+std::vector<std::string> shared_with_production(
+    const model::Job& copy, const Project& project, const std::vector<model::Job>& production
+);
 
 /// Returns a record of the build arguments that shows their names, but not their values.
 std::string describe_build_arguments(const std::vector<std::string>& builder_flags);

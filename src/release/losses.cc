@@ -109,10 +109,4 @@ std::vector<std::string> name_losses(const LossFacts& facts) {
     return out;
 }
 
-bool keeps_count(const CountFacts& facts) {
-    // A deployment starts a service that was scaled to zero.
-    return facts.running > 1 && facts.was_scaled && !facts.had_count && facts.is_within_limits &&
-           !facts.is_stopped_project && !facts.gains_exclusive_resource;
-}
-
 }  // namespace nl::release

@@ -43,21 +43,4 @@ struct LossFacts {
 /// Returns a warning for each loss, with the way to avoid it. A loss never refuses a release.
 std::vector<std::string> name_losses(const LossFacts& facts);
 
-/// Describes a group that has no count in the next job file.
-struct CountFacts {
-    std::int64_t running{};
-    /// True if `job scale` or the autoscaler set that count, and no job file has taken it over.
-    bool was_scaled{};
-    /// True if the running version's file had a count, which the user has therefore deleted.
-    bool had_count{};
-    bool is_within_limits{};
-    /// As after `docker compose down`, such a project starts as its file describes it.
-    bool is_stopped_project{};
-    /// True if a Compose service gains a fixed port or a writable mount, which it was not scaled
-    /// with.
-    bool gains_exclusive_resource{};
-};
-
-bool keeps_count(const CountFacts& facts);
-
 }  // namespace nl::release

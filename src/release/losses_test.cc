@@ -141,6 +141,20 @@ TEST(Release, Gpus) {
     run_scenarios<GpuScenario>("gpus.txt");
 }
 
+TEST(Values, AnItemFollowsTheValueFromWhichItWasBuilt) {
+    LocalValues local{
+        .items =
+            {{"PASSWORD", "leaked"},
+             {"URL", "db:leaked"},
+             {"USER", "leaked"},
+             {"TWICE", "leaked:leaked"}}
+    };
+    local.sources["URL"] = local.sources["TWICE"] = {{"PASSWORD", "leaked"}};
+    const StringMap stored = plan_values("shop", {}, local, true).value().after;
+    EXPECT_EQ(rebuilt_items(stored, {{"PASSWORD", "rotated"}}), (StringMap{{"URL", "db:rotated"}}));
+    EXPECT_EQ(rebuilt_items(stored, {{"PASSWORD", "rotated"}, {"URL", "own"}}), StringMap());
+}
+
 TEST(Values, AnItemIsNamedWhileItHasTheOldValueOfItsSource) {
     LocalValues local{.items = {{"PASSWORD", "leaked"}, {"URL", "db:leaked"}, {"USER", "leaked"}}};
     local.sources["URL"] = {{"PASSWORD", "leaked"}, {"HOST", "db"}};

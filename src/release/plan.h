@@ -29,6 +29,8 @@ struct ServiceFacts {
     bool runs_to_completion{};
     /// True if the service gets a new container for reasons of its own.
     bool is_changed{};
+    /// True if the scheduler would replace instances of its group.
+    bool is_group_replaced{};
     /// True if a path that it mounts from its node has changed since it last ran.
     bool has_changed_files{};
     /// The same for a path that the services write to themselves.

@@ -1,7 +1,7 @@
 #include "release/protection.h"
 
-#include "base/value_access.h"
 #include "compose/hcl_text.h"
+#include "release/job_parts.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -19,25 +19,17 @@ struct Site {
     Protection protection{};
 };
 
-void add_sites(const Value& owner, std::vector<Site>& to) {
-    for (const Value& service : list_at(owner, {"Services"})) {
-        for (const Value& publish : list_at(service, {"Publish"})) {
-            const std::string path = text_at(publish, {"Path"});
-            to.push_back(
-                {text_list_at(publish, {"Hosts"}),
-                 path == "/" ? "" : path,
-                 {text_list_at(publish, {"BasicAuth"}), text_list_at(publish, {"AllowIPs"})}}
-            );
-        }
-    }
-}
-
-std::vector<Site> sites_of(const Value& job) {
+std::vector<Site> sites_of(const model::Job& job) {
     std::vector<Site> out;
-    for (const Value& group : list_at(job, {"TaskGroups"})) {
-        add_sites(group, out);
-        for (const Value& task : list_at(group, {"Tasks"})) {
-            add_sites(task, out);
+    for (const model::TaskGroup& group : job.task_groups) {
+        for (const model::Service* service : services_of(group)) {
+            for (const model::ServicePublish& publish : service->publish) {
+                out.push_back(
+                    {publish.hosts,
+                     publish.path == "/" ? "" : publish.path,
+                     {publish.basic_auth, publish.allow_ips}}
+                );
+            }
         }
     }
     return out;
@@ -56,19 +48,14 @@ const Site& successor_of(const Site& old, const std::vector<Site>& sites) {
 
 }  // namespace
 
-Protection last_protection(const Value::List& versions) {
-    for (const Value& version : versions) {
-        const std::vector<Site> sites = sites_of(version);
-        for (const Site& site : sites) {
-            if (!site.protection.empty()) {
-                return site.protection;
-            }
-        }
-        if (!sites.empty()) {
-            break;
-        }
+std::optional<Protection> protection_of(const model::Job& job) {
+    const std::vector<Site> sites = sites_of(job);
+    const auto first =
+        std::ranges::find_if(sites, [](const Site& site) { return !site.protection.empty(); });
+    if (first != sites.end()) {
+        return first->protection;
     }
-    return {};
+    return sites.empty() ? std::nullopt : std::optional(Protection());
 }
 
 bool has_site(std::string_view text) {
@@ -96,7 +83,7 @@ std::string with_protection(std::string text, const Protection& protection) {
     return text.insert(at + kPublishOpening.size(), lines);
 }
 
-std::vector<std::string> name_lost_protection(const Value& running, const Value& next) {
+std::vector<std::string> name_lost_protection(const model::Job& running, const model::Job& next) {
     std::vector<std::string> out;
     const std::vector<Site> sites = sites_of(next);
     for (const Site& old : sites.empty() ? std::vector<Site>() : sites_of(running)) {

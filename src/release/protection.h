@@ -1,9 +1,9 @@
 #pragma once
-// Keeps a site's password and address filter from disappearing unnoticed. Jobs are in the API's
-// form.
+// Keeps a site's password and address filter from disappearing unnoticed.
 
-#include "base/value.h"
+#include "model/job/job.h"
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,13 +13,14 @@ namespace nl::release {
 struct Protection {
     std::vector<std::string> basic_auth{};
     std::vector<std::string> allow_ips{};
+    NL_FIELDS(Protection, (1, basic_auth), (2, allow_ips))
 
     bool empty() const { return basic_auth.empty() && allow_ips.empty(); }
 };
 
-/// Returns that of the first `publish` block that has any, in the newest version with a site. The
-/// current version lacks one while the site is paused.
-Protection last_protection(const Value::List& versions);
+/// Returns that of the first `publish` block that has any; nothing if the job has no site, as while
+/// that is paused.
+std::optional<Protection> protection_of(const model::Job& job);
 
 /// Returns true if a generated job file has a `publish` block.
 bool has_site(std::string_view text);
@@ -28,6 +29,6 @@ bool has_site(std::string_view text);
 std::string with_protection(std::string text, const Protection& protection);
 
 /// Returns a warning for each protection that `next` drops while it still publishes a site.
-std::vector<std::string> name_lost_protection(const Value& running, const Value& next);
+std::vector<std::string> name_lost_protection(const model::Job& running, const model::Job& next);
 
 }  // namespace nl::release

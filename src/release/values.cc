@@ -152,6 +152,26 @@ std::vector<std::string> outdated_item_warnings(const std::string& job, const St
     return out;
 }
 
+StringMap rebuilt_items(const StringMap& stored, const StringMap& changes) {
+    StringMap out;
+    for (const auto& entry : read_import_record(stored)) {
+        const std::size_t mark = entry.first.find(kBuiltFrom);
+        const std::string item = entry.first.substr(0, mark);
+        const std::string name = mark == std::string::npos ? "" : entry.first.substr(mark + 1);
+        if (!changes.contains(name) || changes.contains(item) || !stored.contains(name) ||
+            !stored.contains(item)) {
+            continue;
+        }
+        const std::string& old = stored.at(name);
+        std::string value = out.contains(item) ? out.at(item) : stored.at(item);
+        if (const std::size_t at = value.find(old);
+            at != std::string::npos && at == value.rfind(old) && old != changes.at(name)) {
+            out[item] = value.replace(at, old.size(), changes.at(name));
+        }
+    }
+    return out;
+}
+
 std::set<std::string> added_items(const StringMap& stored) {
     const StringMap record = read_import_record(stored);
     std::set<std::string> out;

@@ -47,6 +47,10 @@ Result<ValuePlan> plan_values(
 /// earlier value and still have that. It names the commands that update them, and no value.
 std::vector<std::string> outdated_item_warnings(const std::string& job, const StringMap& stored);
 
+/// Returns the new values of the items that `deploy` has built from one of `changes`. An item that
+/// has the old value more than once is left out, because it is not known which part to replace.
+StringMap rebuilt_items(const StringMap& stored, const StringMap& changes);
+
 /// Returns the items that `deploy` has not imported. They reach every service with an `env_file`.
 std::set<std::string> added_items(const StringMap& stored);
 

@@ -10,6 +10,9 @@ sys.path.insert(0, str(ROOT / "tools"))
 
 import check_fields  # noqa: E402
 
+# Lower this number whenever a change has replaced some lookups.
+LOOKUPS_MAX = 3725
+
 
 class FieldNames(unittest.TestCase):
     @classmethod
@@ -26,6 +29,10 @@ class FieldNames(unittest.TestCase):
 
     def test_the_check_sees_the_reads(self):
         self.assertGreater(sum(len(set(check_fields.reads(code))) for path, code in self.sources.items() if check_fields.is_command(path)), 3500)
+
+    def test_no_lookup_by_name_is_added(self):
+        lookups = sum(not found[2] for path, code in self.sources.items() if check_fields.is_command(path) for found in check_fields.SUBSCRIPT.finditer(code))
+        self.assertLessEqual(lookups, LOOKUPS_MAX, "a field of the wrong type reads as empty, so decode the response into its type with cli/requests/decode.h")
 
     def test_a_misspelling_is_found_in_each_kind_of_read(self):
         for code, right, wrong in (

@@ -3,14 +3,18 @@
 import contextlib
 import functools
 import io
+import itertools
+import json
 import os
 import shutil
 import subprocess
 import tarfile
+import threading
 from pathlib import Path
 
 import netns
 import pytest
+from deploy_support import write
 from engines import usable
 from harness import BINARY, ROOT, slowdown, until
 from private_network import Site
@@ -93,6 +97,81 @@ class DockerHost:
 
     def inside(self, container, script):
         return self.docker("exec", container, "sh", "-c", script)
+
+
+class Project:
+    """A directory in `parent` with a name of its own, which is deployed on the one machine of `world`."""
+
+    numbers = itertools.count()
+
+    def __init__(self, world, parent):
+        directory = parent / f"shop{next(self.numbers)}x"
+        (self.site, self.host), self.directory, self.job = world, directory, directory.name
+        self.api = self.site.server.api
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        for job in self.jobs():
+            self.api(f"/v1/job/{job}", "DELETE")
+
+    def write(self, files=None, volumes=None, **services):
+        compose = {"compose.yaml": json.dumps({"services": services, "volumes": volumes or {}})} if services else {}
+        return write(self.directory, (files or {}) | compose)
+
+    def run(self, *words, code=0, only_output=False, **variables):
+        done = self.host.run(BINARY, *words, cwd=self.directory, code=code, given=b"", **variables)
+        return done.stdout if only_output else done.stdout + done.stderr
+
+    def inside(self, script):
+        """Runs a script in the newest container of the job."""
+        newest = max((one for one in self.api(f"/v1/job/{self.job}/allocations") if one["ClientStatus"] == "running"), key=lambda one: one["CreateIndex"])
+        return self.host.inside(*self.host.job_containers([newest]).values(), script)
+
+    def file(self, suffix=""):
+        return self.directory / f"{self.job}{suffix}.nomad.hcl"
+
+    def generate_quick_file(self, environment="production"):
+        """Writes the job file, edited so that a release takes a second."""
+        text = self.host.deploy(self.directory, "-output", "-environment", environment).stdout
+        self.file("" if environment == "production" else "--" + environment).write_text(text.replace('"7s"', '"1s"'))
+
+    def jobs(self):
+        return {one["ID"]: one for one in self.api(f"/v1/jobs?prefix={self.job}")}
+
+    def serving(self, job):
+        """Returns the page and the value of each running container of the job."""
+        wanted = [one for one in self.api(f"/v1/job/{job}/allocations") if one["ClientStatus"] == "running"]
+        script = "echo $(cat /www/index.html) $VALUE"
+        return {self.host.run("docker", "exec", f"web-{one['ID']}", "sh", "-c", script, code=None).stdout.strip() for one in wanted}
+
+    def settled(self, job):
+        def has_ended():
+            deployment = self.api(f"/v1/job/{job}/deployment")
+            return deployment["Status"] == "successful" and deployment["JobVersion"] == self.api(f"/v1/job/{job}")["Version"]
+        until(f"the deployment of {job}", has_ended, 60)
+
+    def value_sets(self):
+        return [one["Path"] for one in self.api(f"/v1/vars?prefix=nomad/private/values/{self.job}/")]
+
+
+@contextlib.contextmanager
+def requests_to(host, name):
+    """Requests the site's front page again and again on that machine. Yields the list of the pages, or of curl's errors."""
+    answers, stop = [], threading.Event()
+
+    def visit():
+        while not stop.wait(0.1):
+            done = host.run("curl", "-fsSm", "30", "-H", f"Host: {name}", "localhost", code=None)
+            answers.append(done.stdout + done.stderr)
+    visitor = threading.Thread(target=visit)
+    visitor.start()
+    try:
+        yield answers
+    finally:
+        stop.set()
+        visitor.join()
 
 
 @contextlib.contextmanager

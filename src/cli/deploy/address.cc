@@ -273,7 +273,10 @@ Result<void> print_deployed_address(
     const Context& context, Api& api, const JobFile& file, Doc job, bool had_certificate, bool waits
 ) {
     const PublishedEndpoint place = published_endpoint(job);
-    if (place.service.empty()) {
+    const auto is_scaled_away = [](Doc group) {
+        return group["Count"].integer() == 0 && !group["Services"].list().empty();
+    };
+    if (place.service.empty() || std::ranges::any_of(job["TaskGroups"].list(), is_scaled_away)) {
         return {};
     }
     NL_TRY(std::string address, instance_address(context, api, job, place.service, waits));

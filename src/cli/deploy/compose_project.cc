@@ -81,8 +81,16 @@ compose::Deployment deployment_of_project(
         .balancer_ports = options.balancer_ports,
         .separates_services = options.separates_services,
         .mounted_checkout = options.mounted_checkout,
-        .node = options.node
+        .node = options.node,
+        .starts_first = options.starts_first
     };
+    for (const Doc task : tasks_of_job(project.registered)) {
+        for (const char* key : {"args", "entrypoint"}) {
+            for (const Doc word : task["Config"][key].list()) {
+                out.registered_arguments += word.text() + " ";
+            }
+        }
+    }
     for (const std::string& entry : options.image_volumes) {
         const std::size_t colon = entry.find(':');
         out.image_volumes[entry.substr(0, colon)].insert(entry.substr(colon + 1));

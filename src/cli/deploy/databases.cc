@@ -2,8 +2,9 @@
 
 #include "base/strings.h"
 #include "cli/backup/backup.h"
+#include "cli/deploy/data_facts.h"
+#include "cli/deploy/database_password.h"
 #include "cli/deploy/engine_query.h"
-#include "cli/deploy/postgres_upgrade.h"
 #include "cli/deploy/preview.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/rollout.h"
@@ -25,14 +26,6 @@ constexpr std::size_t kDatabaseNameMax = 63;
 constexpr const char* kPostgresImage = "postgres:17-trixie";
 constexpr const char* kPlainPostgresImage = "postgres:17";
 constexpr std::int64_t kDatabaseBackupsRetained = 14;
-
-/// The image reads the password only when it creates the database. Loopback clients need none.
-constexpr const char* kApplyPasswordScript = R"sh(
-exec psql -Xqw -h 127.0.0.1 -U "${POSTGRES_USER:-postgres}" -v ON_ERROR_STOP=1 -d template1 <<'END'
-\set password `printf %s "$POSTGRES_PASSWORD"`
-alter role current_user password :'password';
-END
-)sh";
 
 struct DatabaseKind {
     std::string_view name;
@@ -81,6 +74,16 @@ public:
                 owner_
             );
         }
+        NL_TRY(const auto registered, typed_registered_job(before_));
+        if (registered && !registered->stop && registered->task_groups[0].count == 0) {
+            print_progress(
+                context_,
+                fmt::format(
+                    "{0} keeps its count of 0. To start it: nomad-lite job scale {0} 1", id_
+                )
+            );
+            return {};
+        }
         NL_TRY(const bool has_data, finds_data());
         // A token that may only submit jobs can deploy once the database exists.
         if (auto stocked = store_password(has_data);
@@ -89,7 +92,7 @@ public:
             return stocked;
         }
         NL_TRY(Value job, load_job(directory, name, has_data));
-        NL_TRY_VOID(check_postgres_versions(context_, api_, job, before_));
+        NL_TRY_VOID(check_data(job, registered ? &*registered : nullptr));
         const bool adopts_data = before_.is_null() && has_data;
         NL_TRY_VOID(run(std::move(job)));
         if (adopts_data && kind_.name == "postgres") {
@@ -103,6 +106,12 @@ private:
     bool is_preview() const { return !application_["Meta"][kPreviewOf].is_null(); }
     bool is_private() const {
         return application_["TaskGroups"].at(0)["Networks"].at(0)["Mode"].text() == "bridge";
+    }
+
+    Result<void> check_data(const Value& job, const model::Job* registered) {
+        NL_TRY(const model::Job next, typed_job(job));
+        NL_TRY(const auto found, find_postgres_data(context_, api_, next, registered));
+        return release::check_postgres_data(next, api_.settings().namespace_, found);
     }
 
     Result<bool> finds_data() {
@@ -141,7 +150,8 @@ private:
         if (shared[url_.password_item] != own["password"]) {
             return failure(
                 "{} in nomad/jobs/{} differs from the password in nomad/jobs/{}: correct one of "
-                "them with nomad-lite var set",
+                "them with nomad-lite var set, or finish the change with nomad-lite "
+                "rotate-password",
                 url_.password_item,
                 owner_,
                 id_
@@ -276,7 +286,11 @@ private:
         if (!before_.is_null() && Doc(before_)["Version"].integer() == version && is_healthy) {
             return {};
         }
-        return follow_version(context_, api_, file_, {id_, version, Doc(reply)["EvalID"].text()});
+        NL_TRY(
+            const RolloutOutcome followed,
+            follow_version(context_, api_, file_, {id_, version, Doc(reply)["EvalID"].text()})
+        );
+        return followed.as_result();
     }
 
     /// Existing data, such as that from another cluster's backup, may have another password.
@@ -285,19 +299,12 @@ private:
         if (shared.contains(url_.variable)) {
             return {};
         }
-        std::vector<std::string> words = context_.general_words();
-        words.insert(
-            words.end(),
-            {"-i=false", "-t=false", "-job", id_, "/bin/sh", "-c", kApplyPasswordScript}
+        NL_TRY_VOID_OR(
+            set_postgres_password(context_, api_, id_, "db", ""),
+            "the existing data of {0} could not be given the password in nomad/jobs/{0}; if it has "
+            "that password already, deploy again",
+            id_
         );
-        NL_TRY(Context exec, context_.routed("alloc exec", words));
-        if (exec.run() != 0) {
-            return failure(
-                "the existing data of {0} could not be given the password in nomad/jobs/{0}. If it "
-                "has that password already, deploy again",
-                id_
-            );
-        }
         return {};
     }
 
@@ -411,16 +418,16 @@ Result<std::string> database_job_text(
     );
 }
 
-Result<void> start_databases(
-    const Context& context, Api& api, const std::string& directory, const std::string& name, Doc job
+Result<void> start_database(
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const std::string& name,
+    Doc job,
+    const std::string& kind
 ) {
-    for (const std::string& kind : comma_list(job["Meta"][detect::kDatabasesMeta].text())) {
-        NL_TRY_VOID(check_database_kind(kind));
-        NL_TRY_VOID(
-            DatabaseStarter(context, api, *find_database_kind(kind), job).start(directory, name)
-        );
-    }
-    return {};
+    NL_TRY_VOID(check_database_kind(kind));
+    return DatabaseStarter(context, api, *find_database_kind(kind), job).start(directory, name);
 }
 
 Result<void> stop_preview_databases(Api& api, Doc preview) {

@@ -20,10 +20,15 @@ Result<std::string> database_job_text(
 /// Returns the contents of a file in templates/. The build generates this function.
 std::string_view deploy_template(std::string_view name);
 
-/// Starts the databases that the `meta` block of `job` lists, and waits until they are healthy.
+/// Starts a database of `job`, and waits until it is healthy.
 /// `name` is the application's name in its job file, which differs from the ID for a preview.
-Result<void> start_databases(
-    const Context& context, Api& api, const std::string& directory, const std::string& name, Doc job
+Result<void> start_database(
+    const Context& context,
+    Api& api,
+    const std::string& directory,
+    const std::string& name,
+    Doc job,
+    const std::string& kind
 );
 /// Stops the databases of a registered preview.
 Result<void> stop_preview_databases(Api& api, Doc preview);

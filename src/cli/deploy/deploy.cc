@@ -2,17 +2,18 @@
 
 #include "base/strings.h"
 #include "cli/deploy/address.h"
+#include "cli/deploy/data_facts.h"
 #include "cli/deploy/databases.h"
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/inventory.h"
 #include "cli/deploy/job_adjustments.h"
 #include "cli/deploy/job_images.h"
-#include "cli/deploy/postgres_upgrade.h"
 #include "cli/deploy/preview.h"
 #include "cli/deploy/preview_flags.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/project_job_file.h"
 #include "cli/deploy/project_mounts.h"
+#include "cli/deploy/project_record.h"
 #include "cli/deploy/promotion.h"
 #include "cli/deploy/provenance.h"
 #include "cli/deploy/release_facts.h"
@@ -26,42 +27,17 @@
 #include "detect/application.h"
 #include "detect/generated_file.h"
 #include "detect/label.h"
+#include "release/carried_over.h"
+#include "release/deployment.h"
 #include "release/environments.h"
+#include "release/job_outline.h"
+#include "release/job_parts.h"
 #include "release/version_values.h"
 
 #include <algorithm>
 
 namespace nl::cli {
 namespace {
-
-std::string downtime_reason(Doc job) {
-    for (const Value& group : job["TaskGroups"].list()) {
-        for (const Value& task : Doc(group)["Tasks"].list()) {
-            if (const Doc mount = Doc(task)["VolumeMounts"].at(0); !mount.is_null()) {
-                return fmt::format(
-                    "{} stores data in the volume {}",
-                    Doc(task)["Name"].text(),
-                    Doc(group)["Volumes"][mount["Volume"].text()]["Source"].text()
-                );
-            }
-            for (const Value& mount : Doc(task)["Config"]["mount"].list()) {
-                if (Doc(mount)["type"].text() == "volume" && !Doc(mount)["source"].text().empty()) {
-                    return fmt::format(
-                        "{} stores data in the volume {}",
-                        Doc(task)["Name"].text(),
-                        Doc(mount)["source"].text()
-                    );
-                }
-            }
-        }
-        if (const Doc port = Doc(group)["Networks"].at(0)["ReservedPorts"].at(0); !port.is_null()) {
-            return fmt::format(
-                "{} uses the static port {}", job["ID"].text(), port["Value"].integer()
-            );
-        }
-    }
-    return "";
-}
 
 bool has_image_artifact(Doc job) {
     return std::ranges::any_of(tasks_of_job(job), [](Doc task) {
@@ -85,13 +61,16 @@ struct VersionInputs {
     std::string commit{};
     /// The record of each built image's arguments, if an environment or -from needs it.
     StringMap build_arguments{};
+    /// The tasks that use the images of `images`, apart from those of directories.
+    std::set<std::string> built_tasks{};
+    /// The task that mounts each directory that is copied into a volume.
+    StringMap directories{};
 };
 
 struct PlannedVersion {
     /// Includes the plan's adjustments.
     Value job{};
-    release::Plan plan{};
-    std::vector<std::string> warnings{};
+    release::DeploymentPlan plan{};
 };
 
 /// Checks the job's identity, gathers its inputs, plans the version and applies the plan. Only the
@@ -123,18 +102,24 @@ public:
         NL_TRY_VOID(source_.load_edited_project(draft));
         NL_TRY(draft, source_.parse_draft());
         NL_TRY(const Value planned, as_deployed(draft));
-        NL_TRY_VOID(check_environment(planned));
+        NL_TRY_VOID(check_environment());
+        NL_TRY_VOID(gather_request(draft));
+        NL_TRY(const model::Job typed, typed_version(planned));
+        NL_TRY_VOID(release::check_request(typed, record_, request_));
         if (context_.flags().given("from")) {
             NL_TRY(promoted_, find_promoted_version(context_, api_, project_name(), id_));
         }
         NL_TRY_VOID(check_hosts_are_free(api_, planned));
         NL_TRY_VOID(check_service_names_are_free(api_, planned, before_));
-        NL_TRY_VOID(source_.write());
-        if (const auto flags = source_.preview_flags(); flags && is_preview()) {
+        NL_TRY_VOID(is_dry_run() ? Result<void>() : source_.write());
+        if (const auto flags = source_.preview_flags(); flags && is_preview() && !is_dry_run()) {
             store_preview_flags(api_, id_, *flags);
         }
         source_.print_notes(draft);
         NL_TRY_VOID(check_mounts_outlive_push(context_, directory_, planned));
+        if (is_dry_run()) {
+            return print_plan(draft);
+        }
         const compose::Import* converted = project() != nullptr ? &project()->result : nullptr;
         VersionSubmitter submitter(context_, api_, source_.file(), id_, before_, converted);
         return finish(deploy(draft, submitter), submitter);
@@ -142,6 +127,8 @@ public:
 
 private:
     bool is_preview() const { return context_.flags().given("preview"); }
+    bool is_dry_run() const { return context_.on("dry-run"); }
+    const model::Job* registered() const { return registered_ ? &*registered_ : nullptr; }
     bool stops_preview() const {
         return is_preview() && context_.flags().duration("ttl") <= Duration{};
     }
@@ -153,20 +140,54 @@ private:
     }
     ImageSources image_sources(Doc draft) const {
         return {
-            directory_, draft, project() != nullptr ? &project()->result : nullptr, environment()
+            directory_,
+            draft,
+            project() != nullptr ? &project()->result : nullptr,
+            environment(),
+            before_
         };
+    }
+
+    Result<model::Job> typed_version(const Value& job) const {
+        NL_TRY_OR(
+            model::Job typed, typed_job(job), "cannot deploy the job in {}", source_.file().name
+        );
+        return typed;
+    }
+
+    void print_notes(const release::DeploymentPlan& plan) const {
+        if (!plan.downtime_note.empty() &&
+            (is_dry_run() ? plan.outcome == release::DeploymentPlan::Outcome::UpdatesWithDowntime
+                          : source_.has_changed_files())) {
+            print_progress(context_, plan.downtime_note);
+        }
+        for (const std::string& note : plan.notes) {
+            print_progress(context_, note);
+        }
+        for (const std::string& warning : plan.warnings) {
+            context_.ui().warn(warning);
+        }
+    }
+
+    Result<int> print_plan(Doc draft) {
+        NL_TRY(const VersionInputs inputs, gather_inputs(draft));
+        NL_TRY(const PlannedVersion version, plan_version(inputs));
+        print_notes(version.plan);
+        for (const release::Step& step : version.plan.steps) {
+            context_.line("{}", step.sentence);
+        }
+        context_.line("{}", version.plan.summary);
+        return 0;
     }
 
     Result<void> deploy(Doc draft, VersionSubmitter& submitter) {
         NL_TRY(const VersionInputs inputs, gather_inputs(draft));
         NL_TRY(PlannedVersion version, plan_version(inputs));
-        NL_TRY_VOID(check_postgres_versions(context_, api_, version.job, before_));
         const auto released = apply(std::move(version), inputs, submitter);
         if (submitter.is_registered() && !inputs.pins.empty()) {
             update_needed_images();
         }
-        const bool lacks_front_page = !released && submitter.is_registered() &&
-                                      released.error().code == ErrorCode::Unimplemented;
+        const bool lacks_front_page = submitter.outcome() == RolloutOutcome::Kind::MissingPage;
         return lacks_front_page && is_health_assumed() ? submit_with_port_check(inputs, submitter)
                                                        : released;
     }
@@ -193,8 +214,7 @@ private:
     int finish(const Result<void>& deployed, VersionSubmitter& submitter) {
         const bool may_continue =
             !deployed && is_temporary(deployed.error()) && submitter.may_be_registered();
-        const bool is_waiting = !deployed && submitter.is_registered() &&
-                                deployed.error().code == ErrorCode::ResourceExhausted;
+        const bool is_waiting = submitter.outcome() == RolloutOutcome::Kind::Unplaced;
         const bool has_failed =
             !deployed && !is_waiting && !submitter.is_released() && !may_continue;
         if (has_failed && !before_.is_null()) {
@@ -223,6 +243,7 @@ private:
         name_ = draft["ID"].text();
         NL_TRY(id_, job_id());
         NL_TRY(before_, api_.find({"job", id_}));
+        NL_TRY(registered_, typed_registered_job(before_));
         if (is_preview() && !before_.is_null() &&
             Doc(before_)["Meta"][kPreviewOf].text() != name_) {
             return failure(
@@ -260,8 +281,8 @@ private:
         return target.doubt.empty() ? Result<void>() : doubt_error(context_, target, before_);
     }
 
-    /// Fails if an environment would use something of production's, or take over another job.
-    Result<void> check_environment(Doc job) {
+    /// Fails if an environment would take over another job.
+    Result<void> check_environment() {
         if (environment().empty()) {
             return {};
         }
@@ -282,19 +303,37 @@ private:
                 id_
             );
         }
-        NL_TRY(const Value registered, api_.find_if_allowed({"job", project_name()}));
-        for (const Value& production : {registered, production_draft()}) {
-            const auto shared = release::shared_with_production(job.value(), production);
-            if (!shared.empty()) {
+        return {};
+    }
+
+    Result<void> gather_request(Doc draft) {
+        NL_TRY(record_, read_project(api_, project_name()));
+        request_ = {
+            .environment = environment(),
+            .is_preview = is_preview(),
+            .is_generated = source_.has_generation_record(),
+            .has_transient_sqlite = source_.generated() != nullptr &&
+                                    source_.generated()->application.has_transient_sqlite,
+            .asks_to_start_first = context_.on("start-first")
+        };
+        for (const std::string& path : context_.flags().list("discard")) {
+            request_.discarded_paths.push_back(strings::clean_path(path));
+            if (mounts_path(tasks_of_job(draft), request_.discarded_paths.back())) {
                 return failure(
-                    "{0} would share {1} with production. Give it its own: with a flag, in "
-                    ".env.{0}, "
-                    "in compose.{0}.yaml or in its job file",
-                    environment(),
-                    fmt::join(shared, " and ")
+                    "-discard has no effect on {}, because {} has a mount there: remove that first",
+                    path,
+                    source_.file().name
                 );
             }
         }
+        if (environment().empty()) {
+            return {};
+        }
+        NL_TRY(const Value registered, api_.find_if_allowed({"job", project_name()}));
+        NL_TRY(const auto production, typed_registered_job(registered));
+        request_.production = {
+            production.value_or(model::Job()), for_display(typed_job(production_draft()))
+        };
         return {};
     }
 
@@ -401,6 +440,19 @@ private:
         VersionInputs out;
         // The slow steps come first, so that the user stops a running project only after them.
         NL_TRY(out.images, images_for(draft, placeholders));
+        std::erase_if(placeholders, [&](const auto& entry) {
+            return !out.images.contains(entry.first);
+        });
+        out.built_tasks = tasks_using_images(draft, placeholders);
+        for (const auto& [path, use] : populated_directories(draft)) {
+            out.directories[path] = use.task;
+        }
+        if (registered_ && request_.is_generated && project() == nullptr && !is_preview()) {
+            NL_TRY(written_volumes_, find_written_image_volumes(api_, *registered_));
+        }
+        const ImageVolumeFacts volumes{
+            written_volumes_, release::discarded_paths(record_, request_)
+        };
         const bool is_built = !context_.flags().given("image") && !reuses_images(context_);
         if (!promoted_.is_null() || (is_built && !environment().empty())) {
             for (const auto& [variable, image] : out.images) {
@@ -410,11 +462,11 @@ private:
                 );
             }
         }
-        NL_TRY(out.pins, source_.complete(out.images, id_, before_));
+        NL_TRY(out.pins, source_.complete(out.images, id_, before_, volumes));
         NL_TRY(StringMap files, prepare_volumes(directories));
         out.images.merge(files);
         if (is_built && out.images.contains("image")) {
-            NL_TRY_VOID(source_.adopt_built_image(out.images.at("image"), before_));
+            NL_TRY_VOID(source_.adopt_built_image(out.images.at("image"), before_, volumes));
         }
         if (running_check_ == "tcp" && is_health_assumed()) {
             NL_TRY_VOID(source_.check_only_the_port());
@@ -449,6 +501,14 @@ private:
         if (!promoted_.is_null()) {
             return running_images(promoted_, draft, placeholders, "-from");
         }
+        if (is_dry_run() && !context_.on("no-build")) {
+            // The plan then shows what changes apart from the images.
+            for (auto& [variable, image] : placeholders) {
+                const auto running = running_images(before_, draft, {{variable, image}}, "");
+                image = running && running->contains(variable) ? running->at(variable) : image;
+            }
+            return placeholders;
+        }
         if (!context_.on("no-build")) {
             return make_images(context_, api_, image_sources(draft), id_, placeholders);
         }
@@ -464,7 +524,12 @@ private:
         for (const auto& [path, use] : populated_directories(job)) {
             copied[use.volume] = path;
         }
-        if (!is_preview() && (project() != nullptr || !downtime_reason(job).empty())) {
+        NL_TRY(const model::Job typed, typed_version(job));
+        const auto may_have_data = [](const model::TaskGroup& group) {
+            return !release::exclusive_resource(group).empty();
+        };
+        if (!is_preview() &&
+            (project() != nullptr || std::ranges::any_of(typed.task_groups, may_have_data))) {
             NL_TRY_VOID(check_takeover(context_, api_, directory_, job, copied));
         }
         return pack_volume_files(context_, api_, directory_, job, before_, directories);
@@ -481,19 +546,6 @@ private:
 
     Result<PlannedVersion> plan_version(const VersionInputs& inputs) {
         NL_TRY(Value job, job_with_images(inputs));
-        if (const std::string why = downtime_reason(job);
-            source_.has_changed_files() && !why.empty()) {
-            print_progress(
-                context_,
-                fmt::format(
-                    "{}, so each update{} stops the old version first and causes a short downtime.",
-                    why,
-                    Doc(job)["TaskGroups"].list().size() > 1 && project() != nullptr
-                        ? " of that service"
-                        : ""
-                )
-            );
-        }
         if (inputs.images.contains("image") && !is_image_given(context_)) {
             source_.warn_of_unmounted_volumes(job);
         }
@@ -501,24 +553,63 @@ private:
         NL_TRY(const std::optional<StringMap> stored, or_empty_if_rejected(stored_values()));
         NL_TRY(const release::ValuePlan values, plan_import(job, stored.value_or(StringMap())));
         NL_TRY(std::vector<std::string> warnings, add_to_services(job, values.before));
-        NL_TRY(release::Plan plan, plan_project(job, values));
+        NL_TRY(const model::Job typed, typed_version(job));
+        Value marked = job;
+        mark_changed_values(marked, {values}, before_);
+        NL_TRY(release::DeploymentFacts facts, gather_facts(marked, typed));
+        facts.changed_values = values.stored;
+        facts.losses.running = take_inventory(before_, project(), stored);
+        facts.losses.next =
+            take_inventory(job, project(), stored ? std::optional(values.after) : std::nullopt);
+        if (is_dry_run() && !context_.on("no-build")) {
+            facts.uncopied_directories = inputs.directories;
+            facts.unbuilt_tasks = context_.flags().given("image") || reuses_images(context_)
+                                      ? std::set<std::string>()
+                                      : inputs.built_tasks;
+        }
+        NL_TRY(release::DeploymentPlan plan, release::plan_deployment(typed, record_, facts));
+        plan.notes.append_range(carried_.notes);
+        plan.warnings.insert_range(plan.warnings.begin(), warnings);
         job = with_adjustments(std::move(job), plan.adjustments);
-        const release::LossFacts losses{
-            .is_compose = project() != nullptr && source_.generated() != nullptr,
-            .running = take_inventory(before_, project(), stored),
-            .next =
-                take_inventory(job, project(), stored ? std::optional(values.after) : std::nullopt),
-            .has_files =
-                [this](const release::MountedData& data) {
-                    return data.is_created ? for_display(volume_has_files(api_, id_, data.source))
-                                           : std::nullopt;
-                }
+        return PlannedVersion{std::move(job), std::move(plan)};
+    }
+
+    /// `job` has the marks of changed values, and must outlive the result.
+    Result<release::DeploymentFacts> gather_facts(Doc job, const model::Job& typed) {
+        release::DeploymentFacts out{
+            .request = request_,
+            .namespace_ = api_.settings().namespace_,
+            .registered = registered(),
+            .has_compose_services = project() != nullptr && typed.type == "service",
+            .written_image_volumes = written_volumes_,
+            .promoted_over = carried_.promoted_over
         };
-        std::ranges::move(release::name_losses(losses), std::back_inserter(warnings));
-        std::ranges::move(
-            release::name_lost_protection(before_, job), std::back_inserter(warnings)
-        );
-        return PlannedVersion{std::move(job), std::move(plan), std::move(warnings)};
+        if (out.has_compose_services) {
+            const ReleaseCandidate candidate{
+                *project(), job, before_, source_.generated() == nullptr, directory_
+            };
+            NL_TRY(out.release, gather_release_facts(api_, candidate, context_.env().now()));
+            out.room = [this, candidate](const release::Adjustments& adjustments) {
+                return gather_room_facts(api_, candidate, adjustments);
+            };
+        } else if (is_dry_run() || !written_volumes_.empty()) {
+            NL_TRY(out.release, gather_changes(api_, job, before_));
+        }
+        for (const Doc task : project() != nullptr ? tasks_of_job(job) : std::vector<Doc>()) {
+            const std::string name = task["Name"].text();
+            const auto settings = project()->result.settings.find(service_of_task(project(), name));
+            if (settings != project()->result.settings.end() && settings->second.has_own_image) {
+                out.own_images.push_back(name);
+            }
+        }
+        out.losses.is_compose = project() != nullptr && source_.generated() != nullptr;
+        out.losses.has_files = [this](const release::MountedData& data) {
+            return data.is_created ? for_display(volume_has_files(api_, id_, data.source))
+                                   : std::nullopt;
+        };
+        NL_TRY(out.postgres, find_postgres_data(context_, api_, typed, registered()));
+        NL_TRY(out.database_volumes, find_database_volumes(api_, typed));
+        return out;
     }
 
     /// Returns nothing for other jobs than Compose projects, whose variable `deploy` does not
@@ -561,35 +652,41 @@ private:
         pin_images(job, inputs.pins);
         if (!promoted_.is_null()) {
             for (const std::string& warning :
-                 take_promoted_images(job, promoted_, inputs.build_arguments)) {
+                 take_promoted_labels(job, promoted_, inputs.build_arguments)) {
                 context_.warn_last(warning);
             }
         } else if (!environment().empty()) {
             label_with_build_arguments(job, inputs.build_arguments, before_);
         }
-        if (source_.has_generation_record()) {
-            NL_TRY(
-                taken_over_counts_, keep_scaled_counts(api_, job, before_, project() != nullptr)
-            );
-        }
+        NL_TRY(carried_, carry_over(job, inputs));
+        take_images(job, promoted_, carried_.promoted_images);
+        take_images(job, before_, carried_.kept_images);
+        set_counts(job, carried_.counts);
         return job;
     }
 
-    Result<release::Plan> plan_project(Value job, const release::ValuePlan& values) {
-        if (project() == nullptr || Doc(job)["Type"].text_or("service") != "service") {
-            return release::Plan();
-        }
-        mark_changed_values(job, {values}, before_);
-        const ReleaseCandidate candidate{
-            *project(), job, before_, source_.generated() == nullptr, directory_
+    Result<release::CarriedOver> carry_over(Doc job, const VersionInputs& inputs) {
+        NL_TRY(const model::Job typed, typed_version(job.value()));
+        NL_TRY(const auto promoted, typed_registered_job(promoted_));
+        release::CarryFacts facts{
+            .registered = is_preview() ? nullptr : registered(),
+            .promoted = promoted ? &*promoted : nullptr,
+            .is_compose = project() != nullptr,
+            .built_tasks = inputs.built_tasks
         };
-        NL_TRY(const auto facts, gather_release_facts(api_, candidate, context_.env().now()));
-        NL_TRY(release::Plan plan, release::plan_release(facts));
-        if (plan.is_new_version) {
-            NL_TRY(const auto room, gather_room_facts(api_, candidate, plan.adjustments));
-            release::fit_release(room, plan);
+        if (registered_ && request_.is_generated) {
+            NL_TRY(facts.scaled_groups, find_scaled_groups(api_, *registered_));
         }
-        return plan;
+        if (!facts.scaled_groups.empty()) {
+            NL_TRY(const std::string source, registered_source(api_, before_));
+            facts.formerly_counted_groups = release::outline_job_file(source).counted_groups;
+        }
+        for (const Doc group : job["TaskGroups"].list()) {
+            if (!group["Count"].is_null()) {
+                facts.counted_groups.insert(group["Name"].text());
+            }
+        }
+        return release::carry_over(typed, record_, facts);
     }
 
     Result<LocalValues> local_values(Doc job) const {
@@ -601,24 +698,52 @@ private:
     Result<void> apply(
         PlannedVersion version, const VersionInputs& inputs, VersionSubmitter& submitter
     ) {
-        for (const std::string& note : version.plan.notes) {
-            print_progress(context_, note);
-        }
-        for (const std::string& warning : version.warnings) {
-            context_.ui().warn(warning);
-        }
-        if (is_preview() || !environment().empty()) {
-            record_project_copy(api_, project_name(), environment());
-        }
-        NL_TRY_VOID(record_taken_over_counts(api_, id_, taken_over_counts_));
+        print_notes(version.plan);
+        // A version that fails leaves the earlier promotions in place.
+        release::Environment meanwhile = version.plan.record;
+        meanwhile.promoted_over.insert_range(record_.environment(environment()).promoted_over);
+        store_record(meanwhile);
+        NL_TRY_VOID(record_taken_over_counts(api_, id_, carried_.taken_over_counts));
         NL_TRY_VOID(store_secrets_if_allowed(version.job));
         mark_changed_values(version.job, values_, before_);
-        NL_TRY_VOID(prepare(version.job));
+        for (const release::Step& step : version.plan.steps) {
+            if (step.kind == release::Step::Kind::StartDatabase) {
+                NL_TRY_VOID(
+                    start_database(context_, api_, directory_, name_, version.job, step.subject)
+                );
+            } else if (step.kind == release::Step::Kind::RunReleaseCommand) {
+                NL_TRY_VOID(run_release_command_if_new(version.job));
+            }
+        }
         NL_TRY_VOID(submitter.submit(std::move(version.job), inputs.images, values_.after));
-        if (version.plan.is_new_version && !before_.is_null()) {
+        store_record(version.plan.record);
+        if (version.plan.outcome != release::DeploymentPlan::Outcome::Unchanged &&
+            !before_.is_null()) {
             warn_of_moved_ports(version.plan.adjustments.preferred_nodes);
         }
         return {};
+    }
+
+    /// A token that may only submit jobs can still deploy.
+    void store_record(const release::Environment& next) {
+        const auto change = [&](release::Project& record) {
+            if (is_preview()) {
+                record.add_preview(id_);
+            } else if (!environment().empty() || next != record.environment("")) {
+                record.environments[environment()] = next;
+            }
+        };
+        const release::Project before = record_;
+        change(record_);
+        if (record_ == before) {
+            return;
+        }
+        const auto stored = update_project(api_, project_name(), change);
+        if (!stored && !next.promoted_over.empty()) {
+            context_.warn_last(
+                "A deployment without -from will undo this promotion: " + stored.error().message
+            );
+        }
     }
 
     /// Adds generated secrets and the compose project's values to the job's variable.
@@ -653,12 +778,7 @@ private:
         return {};
     }
 
-    /// Provides everything that the new version needs before it is registered.
-    Result<void> prepare(Doc job) {
-        NL_TRY_VOID(start_databases(context_, api_, directory_, name_, job));
-        if (job["Meta"][detect::kReleaseMeta].text().empty()) {
-            return {};
-        }
+    Result<void> run_release_command_if_new(Doc job) {
         // The plan also rejects an invalid job before the release command changes any data.
         NL_TRY_OR(
             const Value plan,
@@ -711,12 +831,16 @@ private:
     const std::string directory_;
     ProjectJobFile source_;
     ValueImport values_;
-    std::set<std::string> taken_over_counts_;
+    release::Project record_;
+    release::Request request_;
+    release::CarriedOver carried_;
+    std::vector<release::WrittenImageVolume> written_volumes_;
     /// The job's name in the file, and the registered ID. They differ for a preview.
     std::string name_;
     std::string id_;
     /// The job before this deployment; null if it is new.
     Value before_;
+    std::optional<model::Job> registered_;
     /// The version whose images -from takes, or null.
     Value promoted_;
     /// The type of the check of the running version, if the job file was generated again.

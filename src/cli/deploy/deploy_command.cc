@@ -1,11 +1,11 @@
 // The flags of `deploy`, and the combinations of them that are rejected.
 
 #include "base/strings.h"
+#include "cli/deploy/data_facts.h"
 #include "cli/deploy/deploy.h"
 #include "cli/deploy/file_flags.h"
 #include "cli/deploy/hook.h"
 #include "cli/deploy/job_images.h"
-#include "cli/deploy/postgres_upgrade.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/project_selection.h"
 #include "detect/application.h"
@@ -90,6 +90,8 @@ Result<int> run_deploy(Context& context) {
               "environment",
               "from",
               "keep-edits",
+              "discard",
+              "dry-run",
               "local-image"}) {
             if (context.flags().given(flag)) {
                 return failure(
@@ -113,6 +115,16 @@ Result<int> run_deploy(Context& context) {
     }
     if (context.flags().given("from") && (context.on("no-build") || is_image_given(context))) {
         return context.usage_error("-from cannot be used with -no-build, -image or -local-image");
+    }
+    const bool stops_preview =
+        context.flags().given("ttl") && context.flags().duration("ttl") <= Duration{};
+    if (context.on("dry-run") && (context.on("output") || stops_preview)) {
+        return context.usage_error("-dry-run cannot be used with -output or -ttl 0");
+    }
+    for (const std::string& path : context.flags().list("discard")) {
+        if (!path.starts_with('/')) {
+            return failure("-discard must be an absolute path in the container, not \"{}\"", path);
+        }
     }
     const std::string named = context.arguments().empty() ? "." : context.argument(0);
     std::error_code error;
@@ -171,6 +183,10 @@ void add_deploy_commands(Registry& registry) {
         .text_flag("release", "The command to run once before each new version.")
         .list_flag("with", "A database to add: postgres or redis.")
         .list_flag("volume", "A directory whose data outlives each version.")
+        .list_flag("discard", "A directory whose data may be lost with each version.")
+        .bool_flag(
+            "start-first", "Let two versions share the web service's volumes, so that it stays up."
+        )
         .text_flag("static", "The subdirectory to serve without building it.")
         .text_flag("dockerfile", "The Dockerfile's path, relative to the directory.")
         .list_flag(
@@ -210,6 +226,7 @@ void add_deploy_commands(Registry& registry) {
         .text_flag(
             "local-image", "Upload this image from the local engine instead of building one."
         )
+        .bool_flag("dry-run", "Print the plan, and change nothing.")
         .bool_flag("output", "Print the job file without deploying.")
         .bool_flag("detach", "Do not wait for the job to become healthy.")
         .text_flag("hook", "Install a hook in this bare git repository that deploys every push.");

@@ -27,6 +27,7 @@ constexpr std::pair<const char*, std::array<const char*, 3>> kJobFileFlags[] = {
     {"with", {}},
     {"volume", {}},
     {"spread", {}},
+    {"start-first", {}},
 };
 
 /// Flags and their values.
@@ -65,6 +66,13 @@ FileSettings settings_of_file(Doc job, const std::string& environment) {
     );
     bool has_service = false;
     for (const Doc group : job["TaskGroups"].list()) {
+        if (const bool has_canary = group["Update"]["Canary"].integer() > 0;
+            !group["Services"].list().empty()) {
+            out.emplace("start-first", fmt::to_string(has_canary));
+            out.emplace(
+                "start-first", fmt::to_string(has_canary && !group["Volumes"].map().empty())
+            );
+        }
         has_service = has_service || !group["Services"].list().empty();
         add_settings_of_services(group["Services"], out);
         for (const Doc task : group["Tasks"].list()) {
@@ -111,7 +119,7 @@ std::vector<std::string> file_flag_values(const Context& context, const std::str
     if (flag == "port") {
         return {std::to_string(context.flags().integer(flag))};
     }
-    if (flag == "spread") {
+    if (flag == "spread" || flag == "start-first") {
         return {fmt::to_string(context.on(flag))};
     }
     if (context.flags().kind(flag) != FlagKind::List) {

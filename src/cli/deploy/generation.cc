@@ -8,6 +8,7 @@
 #include "cli/deploy/job_images.h"
 #include "cli/deploy/preview_flags.h"
 #include "cli/deploy/project_files.h"
+#include "cli/deploy/project_record.h"
 #include "cli/deploy/provenance.h"
 #include "cli/requests/wait.h"
 #include "detect/generated_file.h"
@@ -136,6 +137,7 @@ Result<detect::DeployOptions> read_deploy_options(
     out.release = given("release") ? context.text("release") : out.release;
     out.compose = given("compose") ? context.on("compose") : out.compose;
     out.spread = given("spread") ? context.on("spread") : out.spread;
+    out.starts_first = given("start-first") ? context.on("start-first") : out.starts_first;
     read_compose_flags(context, directory, out);
     if (given("name") && !out.environment.empty()) {
         out.name = release::split_environment_job(out.name).project;
@@ -270,23 +272,15 @@ Result<void> inherit_protection(const Context& context, Api& api, GeneratedProje
     if (!release::has_site(project.file.text)) {
         return {};
     }
-    for (const std::string& job :
-         {project.options.name, detect::project_name_of(project.options)}) {
-        NL_TRY(
-            const Value history,
-            unless_printing(context, api.find_if_allowed({"job", job, "versions"}))
-        );
-        if (!history.is_null()) {
-            project.protection = release::last_protection(Doc(history)["Versions"].list());
-            break;
-        }
-    }
+    NL_TRY(
+        project.protection, unless_printing(context, last_protection(api, project.options.name))
+    );
     return project.protection.empty() ? Result<void>() : render_job_file(project);
 }
 
 /// A preview's flags and findings must not reach production through its file.
 bool keeps_job_file(const Context& context) {
-    return context.flags().given("preview");
+    return context.flags().given("preview") || context.on("dry-run");
 }
 
 Result<void> rewrite_job_file(const Context& context, GeneratedProject& project) {
@@ -673,22 +667,15 @@ Result<void> write_project(
 Result<void> adopt_image_settings(
     const Context& context,
     const detect::DockerfileInfo& image,
-    bool may_keep,
+    const std::function<bool(const std::string&)>& keeps,
     GeneratedProject& project
 ) {
     detect::Application& application = project.application;
     for (const std::string& path : image.volumes) {
         const bool is_kept = std::ranges::count(application.volumes, path) > 0 ||
                              std::ranges::count(project.options.image_volumes, ":" + path) > 0;
-        if (!is_kept && may_keep && release::is_data_directory(path)) {
+        if (!is_kept && keeps(path)) {
             NL_TRY_VOID(keep_image_volumes(context, {path}, project));
-        } else if (project.is_changed && !is_kept) {
-            // A volume would also preserve code that the image has there, so the user decides.
-            context.ui().warn(fmt::format(
-                "The base image has VOLUME {0}, whose data is lost with each version. To keep it, "
-                "deploy with -volume {0}.",
-                path
-            ));
         }
     }
     if (!application.is_port_assumed || image.port == 0 || image.port == application.port) {

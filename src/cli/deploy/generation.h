@@ -10,6 +10,7 @@
 #include "detect/dockerfile.h"
 #include "release/protection.h"
 
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -95,12 +96,11 @@ Result<void> update_dockerfile(
 Result<void> write_project(
     const Context& context, const std::string& directory, const GeneratedProject& project
 );
-/// Rewrites the job file if the built image inherits a port, or with `may_keep` a data directory.
-/// Warns of other inherited volumes.
+/// Rewrites the job file if the built image inherits a port, or a VOLUME that is to be kept.
 Result<void> adopt_image_settings(
     const Context& context,
     const detect::DockerfileInfo& image,
-    bool may_keep,
+    const std::function<bool(const std::string& path)>& keeps,
     GeneratedProject& project
 );
 /// Rewrites the job file with a TCP check. Must not be called for a compose project.

@@ -148,7 +148,8 @@ Result<SentImage> pack_and_send(
     bool runs,
     const std::string& name,
     const agent::ImageClient& client,
-    const Value::Map& labels
+    const Value::Map& labels,
+    const Value::Map& known_layers
 ) {
     std::map<std::uint32_t, std::vector<const ProjectEntry*>> groups;
     std::int64_t files = 0;
@@ -175,8 +176,13 @@ Result<SentImage> pack_and_send(
     Value::List contents;
     for (const auto& [number, group] : groups) {
         NL_TRY_VOID(write_tar(directory, group, plain));
+        NL_TRY(const std::string digest, agent::digest_of_file(plain));
+        contents.emplace_back(digest);
+        if (const auto known = known_layers.find(digest); known != known_layers.end()) {
+            layers.push_back(known->second);
+            continue;
+        }
         NL_TRY_VOID(write_gzip(plain, packed));
-        NL_TRY(contents.emplace_back(), agent::digest_of_file(plain));
         NL_TRY(
             layers.emplace_back(),
             sender.send(packed, "application/vnd.oci.image.layer.v1.tar+gzip")

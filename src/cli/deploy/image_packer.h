@@ -17,14 +17,16 @@ struct SentImage {
 };
 
 /// Packs `entries` and uploads the image. If `runs` is set and all executables have the same
-/// architecture, the image is marked with it.
+/// architecture, the image is marked with it. `known_layers` has the descriptors of layers that the
+/// servers have, by the digests of their contents.
 Result<SentImage> pack_and_send(
     const std::string& directory,
     const std::vector<ProjectEntry>& entries,
     bool runs,
     const std::string& name,
     const agent::ImageClient& client,
-    const Value::Map& labels = {}
+    const Value::Map& labels,
+    const Value::Map& known_layers = {}
 );
 
 }  // namespace nl::cli

@@ -9,6 +9,7 @@
 #include "cli/requests/wait.h"
 #include "detect/generated_file.h"
 #include "drivers/engine/options/create.h"
+#include "release/carried_over.h"
 
 #include <algorithm>
 #include <optional>
@@ -34,19 +35,11 @@ std::string resolvable_image(Doc task) {
     return is_plain ? image : "";
 }
 
-std::string short_repository(const std::string& image) {
-    std::string name = drivers::parse_image(image.substr(0, image.find('@'))).repository;
-    for (const std::string_view prefix : {"docker.io/", "library/"}) {
-        name.erase(0, name.starts_with(prefix) ? prefix.size() : 0);
-    }
-    return name;
-}
-
 /// Returns "@sha256:..." if the image came from the repository that `name` refers to.
 std::string registry_digest(const std::string& name, Doc image) {
     for (const Doc entry : image["Digests"].list()) {
         const std::string text = entry.text();
-        if (text.contains('@') && short_repository(text) == short_repository(name)) {
+        if (text.contains('@') && release::repository_of(text) == release::repository_of(name)) {
             return text.substr(text.find('@'));
         }
     }
@@ -123,6 +116,9 @@ public:
         const std::string& name, bool must_pull, Doc registered
     ) const {
         const release::ImageFacts facts = gather(name, must_pull, registered);
+        if (context_.on("dry-run")) {
+            return release::plan_image(facts).image;
+        }
         if (const release::Pull need = release::plan_pull(facts); need != release::Pull::Skipped) {
             const auto pulled = pull(name);
             if (pulled) {
@@ -292,7 +288,8 @@ Result<ImagePins> resolve_images(
         return out;
     }
     NL_TRY(
-        const Value answers, ask_engines(api, id, {{"Images", names}, {"UpdateNeededImages", true}})
+        const Value answers,
+        ask_engines(api, id, {{"Images", names}, {"UpdateNeededImages", !context.on("dry-run")}})
     );
     const ImageResolver resolver(context, api, id, answers);
     for (const auto& [name, is_forced] : must_pull) {

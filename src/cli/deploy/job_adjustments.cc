@@ -1,10 +1,7 @@
 #include "cli/deploy/job_adjustments.h"
 
 #include "cli/deploy/engine_query.h"
-#include "cli/deploy/provenance.h"
 #include "model/deploy_marks.h"
-#include "release/job_outline.h"
-#include "release/losses.h"
 
 #include <algorithm>
 
@@ -29,41 +26,6 @@ void drop_reservation(Value& task) {
         member_object(task, "Config")["memory_hard_limit"] = limit;
     }
     member_object(task, "Resources")["MemoryMB"] = kSmallestReservationMB;
-}
-
-/// The count may also come from an earlier version of the file.
-Result<bool> has_scaled_count(Api& api, Doc job, Doc group) {
-    if (group["Count"].integer() <= 1) {
-        return false;
-    }
-    NL_TRY(const Value status, api.find_if_allowed({"job", job["ID"].text(), "scale"}));
-    // The newest event comes first.
-    for (const Doc event : Doc(status)["TaskGroups"][group["Name"].text()]["Events"].list()) {
-        if (event["Message"].text() == kCountTakenOver) {
-            break;
-        }
-        if (event["Count"].integer() == group["Count"].integer()) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/// Counts the group's fixed ports and writable mounts.
-std::int64_t exclusive_resources(Doc group) {
-    std::int64_t count = std::ssize(group["Networks"].at(0)["ReservedPorts"].list());
-    for (const Doc task : group["Tasks"].list()) {
-        count += std::ranges::count_if(task["VolumeMounts"].list(), [](Doc mount) {
-            return !mount["ReadOnly"].flag();
-        });
-        count += std::ranges::count_if(task["Config"]["mount"].list(), [](Doc mount) {
-            return !mount["readonly"].flag() && mount["type"].text() != "tmpfs";
-        });
-        count += std::ranges::count_if(task["Config"]["volumes"].list(), [](Doc mount) {
-            return !mount.text().contains(":ro");
-        });
-    }
-    return count;
 }
 
 }  // namespace
@@ -135,41 +97,36 @@ Value with_adjustments(Value job, const release::Adjustments& adjustments) {
     return job;
 }
 
-Result<std::set<std::string>> keep_scaled_counts(
-    Api& api, Value& job, Doc registered, bool is_compose
-) {
-    std::set<std::string> taken_over;
-    for (Value* group : member_objects(job, "TaskGroups")) {
-        const std::string name = Doc(*group)["Name"].text();
-        const Doc running = find_by_name(registered["TaskGroups"], name);
-        const std::int64_t count = running["Count"].integer();
-        NL_TRY(const bool was_scaled, has_scaled_count(api, registered, running));
-        if (const Doc given = Doc(*group)["Count"]; !given.is_null()) {
-            if (was_scaled && given.integer() == count) {
-                taken_over.insert(name);
+Result<std::set<std::string>> find_scaled_groups(Api& api, const model::Job& registered) {
+    std::set<std::string> out;
+    const auto has_default_count = [](const model::TaskGroup& group) { return group.count == 1; };
+    if (std::ranges::all_of(registered.task_groups, has_default_count)) {
+        return out;
+    }
+    NL_TRY(const Value status, api.find_if_allowed({"job", registered.id, "scale"}));
+    for (const model::TaskGroup& group : registered.task_groups) {
+        // The newest event comes first. The count may also come from an earlier version of the
+        // file.
+        for (const Doc event : Doc(status)["TaskGroups"][group.name]["Events"].list()) {
+            const Doc count = event["Count"];
+            if (has_default_count(group) || event["Message"].text() == kCountTakenOver ||
+                (group.count == 0 && count.integer() > 0)) {
+                break;
             }
-            continue;
-        }
-        NL_TRY(
-            const std::string source,
-            was_scaled ? registered_source(api, registered) : std::string()
-        );
-        const Doc limits = Doc(*group)["Scaling"];
-        const release::CountFacts facts{
-            .running = count,
-            .was_scaled = was_scaled,
-            .had_count = release::outline_job_file(source).counted_groups.contains(name),
-            .is_within_limits = limits.is_null() || (limits["Min"].integer() <= count &&
-                                                     count <= limits["Max"].integer()),
-            .is_stopped_project = is_compose && registered["Stop"].flag(),
-            .gains_exclusive_resource =
-                is_compose && exclusive_resources(*group) > exclusive_resources(running)
-        };
-        if (release::keeps_count(facts)) {
-            (*group->as_map())["Count"] = count;
+            if (!count.is_null() && count.integer() == group.count) {
+                out.insert(group.name);
+            }
         }
     }
-    return taken_over;
+    return out;
+}
+
+void set_counts(Value& job, const Map<std::int64_t>& counts) {
+    for (Value* group : member_objects(job, "TaskGroups")) {
+        if (const auto count = counts.find(Doc(*group)["Name"].text()); count != counts.end()) {
+            (*group->as_map())["Count"] = count->second;
+        }
+    }
 }
 
 Result<void> record_taken_over_counts(

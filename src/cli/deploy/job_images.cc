@@ -15,6 +15,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <ranges>
 #include <set>
 
 namespace nl::cli {
@@ -51,13 +52,34 @@ std::optional<ImageUse> use_of_image(Doc job, const std::string& image) {
     return at == uses.end() ? std::nullopt : std::optional(*at);
 }
 
+/// Returns the layers of the image that the registered job has in the place of `use`, as
+/// pack_and_send() takes them.
+Value::Map registered_layers(Api& api, Doc registered, const ImageUse& use) {
+    Value::Map out;
+    for (const ImageUse& old : image_uses(registered)) {
+        if (old.artifact.is_null() || old.task["Name"].text() != use.task["Name"].text()) {
+            continue;
+        }
+        const Value manifest =
+            for_display(parse_json(for_display(read_image_manifest(api, old.image)).text));
+        const Value config = for_display(read_image_config(api, old.image));
+        for (const auto& [digest, layer] : std::views::zip(
+                 Doc(config)["rootfs"]["diff_ids"].list(), Doc(manifest)["layers"].list()
+             )) {
+            out[Doc(digest).text()] = layer;
+        }
+    }
+    return out;
+}
+
 /// Packs and uploads the directory. For a static site, only the served subdirectory is included.
 Result<agent::ManifestResponse> upload_directory(
     const Context& context,
     const std::string& directory,
     const ImageUse& use,
     const std::string& name,
-    const agent::ImageClient& client
+    const agent::ImageClient& client,
+    const Value::Map& known_layers
 ) {
     const bool is_site = use.task["Driver"].text() == "static";
     const std::string root = strings::clean_path(use.task["Config"]["root"].text());
@@ -73,7 +95,10 @@ Result<agent::ManifestResponse> upload_directory(
     for (const std::string& note : listing.notes) {
         context.ui().warn(note);
     }
-    NL_TRY(SentImage sent, pack_and_send(directory, listing.entries, !is_site, name, client));
+    NL_TRY(
+        SentImage sent,
+        pack_and_send(directory, listing.entries, !is_site, name, client, {}, known_layers)
+    );
     print_progress(context, sent.words);
     return std::move(sent.manifest);
 }
@@ -85,7 +110,8 @@ Result<agent::ManifestResponse> repack_site(
     const agent::ManifestResponse& built,
     const ImageUse& use,
     const std::string& name,
-    const agent::ImageClient& client
+    const agent::ImageClient& client,
+    const Value::Map& known_layers
 ) {
     NL_TRY(const ScratchDirectory scratch, ScratchDirectory::make());
     NL_TRY_VOID(extract_image(client, built, scratch.path(), "site"));
@@ -95,7 +121,7 @@ Result<agent::ManifestResponse> repack_site(
             "the Dockerfile. If this is a server, deploy with -command"
         );
     }
-    return upload_directory(context, scratch.path() + "/site", use, name, client);
+    return upload_directory(context, scratch.path() + "/site", use, name, client, known_layers);
 }
 
 /// Returns the builder's flags for the arguments in .env files and in the job file.
@@ -376,6 +402,16 @@ bool reuses_images(const Context& context) {
     return context.on("no-build") || context.flags().given("from");
 }
 
+std::set<std::string> tasks_using_images(Doc job, const StringMap& images) {
+    std::set<std::string> out;
+    for (const ImageUse& use : image_uses(job)) {
+        if (std::ranges::contains(images | std::views::values, use.image)) {
+            out.insert(use.task["Name"].text());
+        }
+    }
+    return out;
+}
+
 Result<std::string> build_arguments_of(
     const Context& context, const ImageSources& sources, const std::string& variable
 ) {
@@ -426,7 +462,17 @@ Result<StringMap> make_images(
             const ScopedWorkingDirectory working(build.flags.empty() ? "." : directory);
             NL_TRY(manifest, build_and_send(context, build, repository, client));
             if (is_built_site) {
-                NL_TRY(manifest, repack_site(context, manifest, *use, repository, client));
+                NL_TRY(
+                    manifest,
+                    repack_site(
+                        context,
+                        manifest,
+                        *use,
+                        repository,
+                        client,
+                        registered_layers(api, sources.registered, *use)
+                    )
+                );
             }
         } else if (!flags.empty() || context.flags().given("dockerfile")) {
             return failure(
@@ -434,7 +480,17 @@ Result<StringMap> make_images(
                 "are uploaded without a build"
             );
         } else {
-            NL_TRY(manifest, upload_directory(context, directory, *use, repository, client));
+            NL_TRY(
+                manifest,
+                upload_directory(
+                    context,
+                    directory,
+                    *use,
+                    repository,
+                    client,
+                    registered_layers(api, sources.registered, *use)
+                )
+            );
         }
         NL_TRY_VOID(check_architecture(api, *use, manifest.architectures));
         out[variable] = api::ImageRef{client.namespace_, repository, manifest.digest}.str();

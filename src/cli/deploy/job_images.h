@@ -9,6 +9,7 @@
 #include "detect/dockerfile.h"
 #include "detect/source_tree.h"
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -59,6 +60,8 @@ struct ImageSources {
     /// Null unless the compose project is converted.
     const compose::Import* project{};
     std::string environment{};
+    /// Null for a new job.
+    Doc registered{};
 };
 
 /// Builds the images, uploads them as `name` and returns the variables' values.
@@ -69,6 +72,8 @@ Result<StringMap> make_images(
     const std::string& name,
     const StringMap& placeholders
 );
+/// Returns the tasks of `job` that use any of the variables' images.
+std::set<std::string> tasks_using_images(Doc job, const StringMap& images);
 /// Returns the record of the arguments (release/environments.h) with which make_images() would
 /// build the image of `variable`.
 Result<std::string> build_arguments_of(

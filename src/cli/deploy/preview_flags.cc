@@ -89,6 +89,7 @@ Result<std::string> recall_preview_flags(
     keep("env-file", &Options::env_files);
     keep("compose", &Options::compose);
     keep("spread", &Options::spread);
+    keep("start-first", &Options::starts_first);
     keep("host", &Options::hosts);
     keep("port", &Options::port);
     keep("health", &Options::health);

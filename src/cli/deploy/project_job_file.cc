@@ -244,7 +244,7 @@ Result<Value> ProjectJobFile::parse_draft() const {
 }
 
 Result<ImagePins> ProjectJobFile::complete(
-    const StringMap& images, const std::string& id, Doc registered
+    const StringMap& images, const std::string& id, Doc registered, const ImageVolumeFacts& facts
 ) {
     if (!has_generation_record()) {
         return ImagePins();
@@ -264,7 +264,7 @@ Result<ImagePins> ProjectJobFile::complete(
     std::vector<std::string> emptied;
     for (const std::string& volume : volumes.unmounted) {
         const std::string path = volume.substr(volume.find(':') + 1);
-        if (may_keep && release::is_data_directory(path)) {
+        if (may_keep && release::keeps_image_volume(facts, path)) {
             kept.push_back(path);
         } else {
             emptied.push_back(volume);
@@ -280,14 +280,15 @@ Result<ImagePins> ProjectJobFile::complete(
             pins.erase(task["Config"]["image"].text());
         }
     }
-    for (const std::string& volume : emptied) {
+    // The planner protects what a single instance has written.
+    const bool is_protected = project() == nullptr && is_one_lasting_instance(job, registered);
+    for (const std::string& volume : is_protected ? std::vector<std::string>() : emptied) {
         context_.ui().warn(fmt::format(
-            "An image has a VOLUME at which {} mounts nothing, so each update empties it: {}. {}",
+            "An image has a VOLUME at which {} mounts nothing, so each update empties it: {}. Add "
+            "a "
+            "volume with create = true and a volume_mount.",
             file().name,
-            volume,
-            may_keep ? "If it holds data, deploy with -volume " +
-                           volume.substr(volume.find(':') + 1) + "."
-                     : "Add a volume with create = true and a volume_mount."
+            volume
         ));
     }
     return pins;
@@ -320,7 +321,9 @@ Result<release::ImageVolumes> ProjectJobFile::gather_image_volumes(Doc job, cons
     return volumes;
 }
 
-Result<void> ProjectJobFile::adopt_built_image(const std::string& image, Doc registered) {
+Result<void> ProjectJobFile::adopt_built_image(
+    const std::string& image, Doc registered, const ImageVolumeFacts& facts
+) {
     if (!generated_ || generated_->application.kind != detect::Application::Kind::Container) {
         return {};
     }
@@ -330,9 +333,11 @@ Result<void> ProjectJobFile::adopt_built_image(const std::string& image, Doc reg
     const bool is_running = std::ranges::any_of(tasks_of_job(registered), [&](Doc task) {
         return task["Config"]["image"].text() == image;
     });
-    return adopt_image_settings(
-        context_, declared, !is_running && is_one_lasting_instance(draft, registered), *generated_
-    );
+    const auto keeps = [&](const std::string& path) {
+        return !is_running && is_one_lasting_instance(draft, registered) &&
+               release::keeps_image_volume(facts, path);
+    };
+    return adopt_image_settings(context_, declared, keeps, *generated_);
 }
 
 bool ProjectJobFile::assumes_front_page() const {

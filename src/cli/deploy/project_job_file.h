@@ -7,12 +7,15 @@
 #include "cli/deploy/imported_values.h"
 #include "cli/deploy/job_file_merging.h"
 #include "detect/source_tree.h"
+#include "release/data_rules.h"
 
 #include <optional>
 #include <string>
 #include <vector>
 
 namespace nl::cli {
+
+using release::ImageVolumeFacts;
 
 class ProjectJobFile {
 public:
@@ -34,9 +37,16 @@ public:
 
     /// Resolves the tags of a generated job, and adds what its images declare to the job file.
     /// `registered` is the job `id` as it runs now, or null.
-    Result<ImagePins> complete(const StringMap& images, const std::string& id, Doc registered);
+    Result<ImagePins> complete(
+        const StringMap& images,
+        const std::string& id,
+        Doc registered,
+        const ImageVolumeFacts& facts
+    );
     /// Adds what the image that was built for a single container inherits from its base image.
-    Result<void> adopt_built_image(const std::string& image, Doc registered);
+    Result<void> adopt_built_image(
+        const std::string& image, Doc registered, const ImageVolumeFacts& facts
+    );
     /// Returns true if the file checks "/" only because no better path is known.
     bool assumes_front_page() const;
     /// Replaces that check with one of the port.

@@ -6,27 +6,23 @@
 #include "cli/deploy/databases.h"
 #include "cli/deploy/preview.h"
 #include "cli/deploy/project_files.h"
+#include "cli/deploy/project_record.h"
 #include "cli/deploy/provenance.h"
-#include "cli/deploy/secrets.h"
 #include "cli/everyday/forward.h"
 #include "cli/everyday/services.h"
 #include "compose/reading/env_file.h"
 #include "detect/generated_file.h"
-#include "detect/label.h"
 #include "expr/capture_adapter.h"
 #include "io/files.h"
 #include "release/environments.h"
 
 #include <algorithm>
 #include <filesystem>
-#include <set>
 
 namespace nl::cli {
 namespace {
 
 constexpr const char* kComposeProjectVariable = "COMPOSE_PROJECT_NAME";
-/// No group of a generated job has this name, so no task can read the variable.
-constexpr const char* kCopiesVariable = "/deploy~copies";
 
 bool has_given_flag(const Context& context, const char* flag) {
     return find_flag(context.command().flags, flag) != nullptr && context.flags().given(flag);
@@ -185,23 +181,6 @@ Result<std::string> preview_of_branch(
     NL_TRY(const Value found, api.find_if_allowed({"job", id}));
     const bool is_preview = Doc(found)["Meta"][kPreviewOf].text() == job;
     return is_preview && !Doc(found)["Stop"].flag() ? id : "";
-}
-
-/// Earlier releases, and tokens that may not write variables, leave only a copy's volumes behind.
-Result<bool> has_had_copies(Api& api, const std::string& directory, const std::string& job) {
-    NL_TRY(
-        const StringMap record, or_empty_if_rejected(read_job_secrets(api, job + kCopiesVariable))
-    );
-    NL_TRY(const Value volumes, api.find_if_allowed({"volumes"}, {{"type", "host"}}));
-    const auto is_of_copy = [&](Doc volume) {
-        const std::string name = volume["Name"].text();
-        return name.starts_with(job + "--") ||
-               (name.starts_with(detect::as_label(job) + "-") && name.contains("_" + job + "_"));
-    };
-    auto files = job_files_by_environment(directory).value_or(Map<std::vector<std::string>>());
-    files.erase("");
-    return !record.empty() || !files.empty() ||
-           std::ranges::any_of(Doc(volumes).list(), is_of_copy);
 }
 
 Result<std::vector<std::string>> other_namespaces_of(
@@ -363,7 +342,9 @@ Result<release::Target> decide_target(
         NL_TRY(facts.copies, copies_of_project(api, facts.job));
     }
     if (deletes) {
-        NL_TRY(facts.had_copies, has_had_copies(api, query.directory, facts.job));
+        NL_TRY(const release::Project project, read_adopted_project(api, facts.job));
+        const auto files = for_display(job_files_by_environment(query.directory));
+        facts.had_copies = project.has_had_copies() || files.size() > files.count("");
     }
     const bool has_no_namespace = facts.given_namespace.empty() && facts.file_namespace.empty() &&
                                   facts.default_namespace.empty();
@@ -436,52 +417,6 @@ std::string deploy_command_for(const Context& context, const std::string& enviro
         out += " -file " + shell_word(context.text("file"));
     }
     return environment.empty() ? out : out + " -environment " + environment;
-}
-
-Result<std::vector<std::string>> copies_of_project(Api& api, const std::string& project) {
-    std::set<std::string> out;
-    for (const std::string& name : std::set{project, detect::as_label(project)}) {
-        NL_TRY(
-            const Value jobs,
-            api.find_if_allowed({"jobs"}, {{"prefix", name + "-"}, {"meta", "true"}})
-        );
-        for (const Doc job : Doc(jobs).list()) {
-            const std::string id = job["ID"].text();
-            const bool is_copy = job["Meta"][kPreviewOf].text() == project ||
-                                 release::split_environment_job(id).project == project;
-            if (is_copy && job["ParentID"].text().empty()) {
-                out.insert(id);
-            }
-        }
-    }
-    return std::vector(out.begin(), out.end());
-}
-
-void record_project_copy(Api& api, const std::string& project, const std::string& environment) {
-    // A token that may not write it leaves the other evidence, which has_had_copies() also reads.
-    static_cast<void>(update_variable(
-        api,
-        "nomad/jobs/" + project + kCopiesVariable,
-        [&](StringMap items) {
-            items["note"] = "This project has had a preview or an environment.";
-            if (!environment.empty()) {
-                items[release::environment_job(project, environment)] = "environment";
-            }
-            return items;
-        }
-    ));
-}
-
-Result<bool> has_environment_existed(Api& api, const std::string& job) {
-    const std::string project = release::split_environment_job(job).project;
-    NL_TRY(
-        const StringMap record,
-        or_empty_if_rejected(read_job_secrets(api, project + kCopiesVariable))
-    );
-    NL_TRY(const Value volumes, api.find_if_allowed({"volumes"}, {{"type", "host"}}));
-    return record.contains(job) || std::ranges::any_of(Doc(volumes).list(), [&](Doc volume) {
-               return volume["Name"].text().starts_with(job + "_");
-           });
 }
 
 }  // namespace nl::cli

@@ -62,12 +62,4 @@ std::string address_without_password(std::string address);
 /// Returns the command that deploys that environment, for a hint.
 std::string deploy_command_for(const Context& context, const std::string& environment);
 
-/// Returns the jobs of the project's previews and environments. A token may see none.
-Result<std::vector<std::string>> copies_of_project(Api& api, const std::string& project);
-/// Records that the project has had such a copy, which stays known after the copy is gone.
-/// `environment` is empty for a preview.
-void record_project_copy(Api& api, const std::string& project, const std::string& environment);
-/// Returns true if that record, or a volume that it has left, shows that the environment existed.
-Result<bool> has_environment_existed(Api& api, const std::string& job);
-
 }  // namespace nl::cli

@@ -62,54 +62,42 @@ Result<Value> find_promoted_version(
     return failure("-from takes the images of job {}, which has no healthy instance", id);
 }
 
-std::vector<std::string> take_promoted_images(
+std::vector<std::string> take_promoted_labels(
     Value& job, Doc source, const StringMap& build_arguments
 ) {
-    const std::string from = source["ID"].text();
     std::vector<std::string> warnings;
     for (Value* task : mutable_tasks(job)) {
-        const Doc theirs = same_task_in(source, *task);
-        const std::string name = Doc(*task)["Name"].text();
-        const std::string own_image = Doc(*task)["Config"]["image"].text();
-        const std::string image = theirs["Config"]["image"].text();
-        if (const std::string* own = entry_for_task(build_arguments, *task)) {
-            const Doc recorded = theirs["Meta"][kBuildArgumentsMeta];
-            const auto names = release::differing_build_arguments(*own, recorded.text());
-            if (!recorded.is_null() && !names.empty()) {
-                warnings.push_back(fmt::format(
-                    "The image of {} was built for {}, with other values of the build arguments "
-                    "{}. "
-                    "To build it with those of this job, deploy without -from.",
-                    name,
-                    from,
-                    fmt::join(names, ", ")
-                ));
+        const std::string* own = entry_for_task(build_arguments, *task);
+        if (own == nullptr) {
+            continue;
+        }
+        const Doc theirs = same_task_in(source, *task)["Meta"];
+        const auto names =
+            release::differing_build_arguments(*own, theirs[kBuildArgumentsMeta].text());
+        if (!theirs[kBuildArgumentsMeta].is_null() && !names.empty()) {
+            warnings.push_back(fmt::format(
+                "The image of {} was built for {}, with other values of the build arguments {}. To "
+                "build it with those of this job, deploy without -from.",
+                Doc(*task)["Name"].text(),
+                source["ID"].text(),
+                fmt::join(names, ", ")
+            ));
+        }
+        for (const char* key : {kCommitMeta, kBuildArgumentsMeta}) {
+            if (!theirs[key].is_null()) {
+                member_object(*task, "Meta")[key] = theirs[key].value();
             }
-            for (const char* key : {kCommitMeta, kBuildArgumentsMeta}) {
-                if (!theirs["Meta"][key].is_null()) {
-                    member_object(*task, "Meta")[key] = theirs["Meta"][key].value();
-                }
-            }
-        } else if (!own_image.empty() && image.empty()) {
-            warnings.push_back(
-                fmt::format("{} does not run {}, so that service keeps its own image.", from, name)
-            );
-        } else if (!own_image.empty()) {
-            const auto tag_of = [](const std::string& one) { return one.substr(0, one.find('@')); };
-            if (tag_of(image) != tag_of(own_image)) {
-                warnings.push_back(fmt::format(
-                    "{} gets {} from {}. A deployment without -from returns it to {}, unless you "
-                    "change the project.",
-                    name,
-                    tag_of(image),
-                    from,
-                    tag_of(own_image)
-                ));
-            }
-            copy_image_pin(theirs, *task);
         }
     }
     return warnings;
+}
+
+void take_images(Value& job, Doc source, const std::set<std::string>& tasks) {
+    for (Value* task : mutable_tasks(job)) {
+        if (tasks.contains(Doc(*task)["Name"].text())) {
+            copy_image_pin(same_task_in(source, *task), *task);
+        }
+    }
 }
 
 void label_with_build_arguments(Value& job, const StringMap& build_arguments, Doc registered) {

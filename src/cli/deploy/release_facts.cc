@@ -76,15 +76,25 @@ Doc registered_task(Doc registered, const std::string& name) {
     return {};
 }
 
+bool is_group_replaced(Doc diff, const std::string& group) {
+    const Doc updates = find_by_name(diff["TaskGroups"], group)["Updates"];
+    return updates["create/destroy update"].integer() + updates["canary"].integer() > 0;
+}
+
+bool gets_new_container(Doc diff, const std::string& group, const std::string& task) {
+    const Doc changes = find_by_name(diff["TaskGroups"], group);
+    return find_by_name(changes["Tasks"], task)["Annotations"].at(0).text() ==
+               "forces create/destroy update" ||
+           find_by_name(changes["Objects"], "Network")["Type"].text_or("None") != "None";
+}
+
 release::ServiceFacts describe_service(
     const ReleaseCandidate& candidate, Doc group, const std::string& task, Doc diff
 ) {
     const compose::Import& project = candidate.project.result;
     release::ServiceFacts out{.task = task, .group = group["Name"].text()};
-    const Doc changes = find_by_name(diff["TaskGroups"], out.group);
-    out.is_changed = find_by_name(changes["Tasks"], task)["Annotations"].at(0).text() ==
-                         "forces create/destroy update" ||
-                     find_by_name(changes["Objects"], "Network")["Type"].text_or("None") != "None";
+    out.is_changed = gets_new_container(diff, out.group, task);
+    out.is_group_replaced = is_group_replaced(diff, out.group);
     out.runs_to_completion = project.finite_services.contains(task) &&
                              (group["Type"].text() == "batch" || !project.has_separate_groups);
     if (out.runs_to_completion) {
@@ -349,6 +359,19 @@ Result<release::Facts> gather_release_facts(
     }
     if (needs_data_node) {
         NL_TRY(out.data_node, find_data_node(api, candidate.job, nodes));
+    }
+    return out;
+}
+
+Result<release::Facts> gather_changes(Api& api, Doc job, Doc registered) {
+    NL_TRY(const Value plan, registered.is_null() ? Value() : dry_run(api, job.value()));
+    const Doc diff = Doc(plan)["Diff"];
+    release::Facts out{.is_changed = diff["Type"].text() != "None"};
+    for (const Doc group : job["TaskGroups"].list()) {
+        const std::string name = group["Name"].text();
+        out.services.push_back(
+            {.group = name, .is_group_replaced = diff.is_null() || is_group_replaced(diff, name)}
+        );
     }
     return out;
 }

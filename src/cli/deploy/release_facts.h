@@ -23,6 +23,8 @@ struct ReleaseCandidate {
 Result<release::Facts> gather_release_facts(
     Api& api, const ReleaseCandidate& candidate, WallTime now
 );
+/// Returns only what has changed, for a job that is not a Compose project's services.
+Result<release::Facts> gather_changes(Api& api, Doc job, Doc registered);
 /// Asks the scheduler whether the job fits with these adjustments.
 Result<release::RoomFacts> gather_room_facts(
     Api& api, const ReleaseCandidate& candidate, const release::Adjustments& adjustments

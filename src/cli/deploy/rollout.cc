@@ -51,16 +51,17 @@ public:
           begun_(now()),
           judge_({deployed.job, deployed.version, file.name}) {}
 
-    Result<void> follow() {
+    Result<RolloutOutcome> follow() {
         Wait wait(context_.env(), &api_, {.subject = "the deployment"});
-        for (bool has_ended = false; !has_ended && wait.next_round();) {
+        std::optional<RolloutOutcome> outcome;
+        while (!outcome && wait.next_round()) {
             NL_TRY_VOID_OR(
                 read_state(wait),
                 "the new version was registered, but monitoring its deployment failed"
             );
-            NL_TRY(has_ended, look());
+            outcome = look();
         }
-        return {};
+        return outcome.value_or(RolloutOutcome());
     }
 
     Result<void> follow_last_steps() {
@@ -209,18 +210,19 @@ private:
         return result;
     }
 
-    Result<bool> look() {
+    std::optional<RolloutOutcome> look() {
         const Duration elapsed = now() - begun_;
         const auto result = report(judge_.judge(observe(elapsed), elapsed));
         if (result.is_waiting()) {
-            return false;
+            return std::nullopt;
         }
         switch (result.cause) {
             case Cause::Deployment:
                 if (result.has_failed()) {
-                    return failure("{}", result.reason);
+                    return RolloutOutcome{RolloutOutcome::Kind::Failed, result.reason};
                 }
-                return tell_healthy(Doc(deployment_)["Status"].text());
+                tell_healthy(Doc(deployment_)["Status"].text());
+                return RolloutOutcome();
             case Cause::Started:
                 print_progress(
                     context_,
@@ -231,7 +233,7 @@ private:
                         format_elapsed_seconds(now() - begun_)
                     )
                 );
-                return true;
+                return RolloutOutcome();
             case Cause::Queued:
                 print_progress(
                     context_,
@@ -239,15 +241,20 @@ private:
                         "{}: {} started, the others wait in the queue.", title(), allocs_.size()
                     )
                 );
-                return true;
+                return RolloutOutcome();
             case Cause::Unplaced:
-                return no_place(result.reason);
+                return RolloutOutcome{RolloutOutcome::Kind::Unplaced, no_place(result.reason)};
             case Cause::Instance:
             case Cause::Application:
             case Cause::MissingPage:
                 break;
         }
-        return give_up(result.reason, result.cause == Cause::MissingPage);
+        give_up();
+        return RolloutOutcome{
+            result.cause == Cause::MissingPage ? RolloutOutcome::Kind::MissingPage
+                                               : RolloutOutcome::Kind::Failed,
+            result.reason
+        };
     }
 
     std::string title() const {
@@ -268,7 +275,7 @@ private:
         return is_manual && Doc(deployment_)["Status"].text() == "running";
     }
 
-    bool tell_healthy(const std::string& status) const {
+    void tell_healthy(const std::string& status) const {
         std::int64_t healthy = 0;
         std::int64_t desired = 0;
         for (const auto& [name, group] : Doc(deployment_)["TaskGroups"].map()) {
@@ -293,7 +300,6 @@ private:
                 next
             )
         );
-        return true;
     }
 
     /// Describes a group that has room for only a part of its count, or returns "".
@@ -335,9 +341,9 @@ private:
         return "";
     }
 
-    std::unexpected<Error> no_place(const std::string& why) const {
+    std::string no_place(const std::string& why) const {
         if (const std::string excess = excess_count(why); !excess.empty()) {
-            return fail(ErrorCode::ResourceExhausted, "{}", excess);
+            return excess;
         }
         const auto running = for_display(running_version(api_, deployed_.job, deployed_.version));
         const bool has_canaries =
@@ -345,8 +351,7 @@ private:
                 return Doc(group.second)["DesiredCanaries"].integer() > 0;
             });
         if (running && has_canaries) {
-            return fail(
-                ErrorCode::ResourceExhausted,
+            return fmt::format(
                 "no node can run a new instance in addition to the {} that already run{} ({}): add "
                 "a node, or remove canary and auto_promote in {}",
                 running->count,
@@ -355,8 +360,7 @@ private:
                 file_.location_of("canary")
             );
         }
-        return fail(
-            ErrorCode::ResourceExhausted,
+        return fmt::format(
             "no node can run {0} ({1}); it will start when one can. More: nomad-lite explain {0}",
             deployed_.job,
             why
@@ -364,7 +368,7 @@ private:
     }
 
     /// Fails the deployment, so that the servers revert immediately instead of at the deadline.
-    std::unexpected<Error> give_up(const std::string& problem, bool lacks_page) {
+    void give_up() {
         if (Doc(deployment_)["Status"].text() == "running") {
             const auto failed = api_.put(
                 {"deployment", "fail", Doc(deployment_)["ID"].text()},
@@ -377,7 +381,6 @@ private:
                 );
             }
         }
-        return fail(lacks_page ? ErrorCode::Unimplemented : ErrorCode::Internal, "{}", problem);
     }
 
     std::string advice_for_status(std::int64_t code, Doc check) const {
@@ -617,7 +620,7 @@ Result<void> check_still_running(Api& api, Doc job) {
     );
 }
 
-Result<void> follow_version(
+Result<RolloutOutcome> follow_version(
     const Context& context, Api& api, const JobFile& file, const DeployedVersion& deployed
 ) {
     return VersionFollower(context, api, file, deployed).follow();

@@ -29,11 +29,25 @@ Result<std::optional<RunningVersion>> running_version(
 /// Fails if a group of an unchanged service job has no running, healthy instance, or crashes.
 Result<void> check_still_running(Api& api, Doc job);
 
-/// Waits for the version to become healthy and prints the result. Errors: ResourceExhausted if it
-/// is still waiting for placement; a temporary one if the outcome is unknown; any other if it
-/// failed. Unimplemented: it failed because the application has no public page at the path of its
-/// check.
-Result<void> follow_version(
+struct RolloutOutcome {
+    enum class Kind : unsigned char {
+        Healthy,
+        Failed,
+        /// It is still waiting for placement.
+        Unplaced,
+        /// It failed because the application has no public page at the path of its check.
+        MissingPage
+    };
+    Kind kind{};
+    std::string reason{};
+
+    Result<void> as_result() const {
+        return kind == Kind::Healthy ? Result<void>() : failure("{}", reason);
+    }
+};
+
+/// Waits for the version to become healthy, and prints that. Errors: the outcome is unknown.
+Result<RolloutOutcome> follow_version(
     const Context& context, Api& api, const JobFile& file, const DeployedVersion& deployed
 );
 

@@ -80,7 +80,9 @@ Result<void> VersionSubmitter::submit(Value job, const StringMap& images, const 
             )
         );
     } else if (!is_settled) {
-        NL_TRY_VOID(follow_version(context_, api_, file_, *registered_));
+        NL_TRY(const RolloutOutcome followed, follow_version(context_, api_, file_, *registered_));
+        outcome_ = followed.kind;
+        NL_TRY_VOID(followed.as_result());
         is_released_ = true;
         NL_TRY_VOID(follow_last_steps(context_, api_, file_, *registered_));
         if (project_ != nullptr && project_->has_separate_groups) {

@@ -25,10 +25,11 @@ public:
     )
         : context_(context), api_(api), file_(file), id_(id), before_(before), project_(project) {}
 
-    /// Registers the job, waits for it and prints its URL. Errors: as follow_version.
+    /// Registers the job, waits for it and prints its URL. After an error, outcome() may say more.
     /// `values` become the version's value set, unless they are empty.
     Result<void> submit(Value job, const StringMap& images, const StringMap& values);
 
+    RolloutOutcome::Kind outcome() const { return outcome_; }
     bool is_registered() const { return registered_.has_value(); }
     /// Returns true if the version's services are healthy, so that it stays even if a last step
     /// fails.
@@ -53,6 +54,7 @@ private:
     std::optional<DeployedVersion> registered_;
     std::int64_t registered_index_{};
     bool is_released_{};
+    RolloutOutcome::Kind outcome_{};
 };
 
 }  // namespace nl::cli

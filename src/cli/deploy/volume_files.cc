@@ -510,7 +510,9 @@ Result<StringMap> pack_volume_files(
     Map<PopulatedDirectory> running = populated_directories(registered);
     StringMap out;
     for (const auto& [path, use] : populated_directories(job)) {
-        if (variables.contains(path)) {
+        if (variables.contains(path) && context.on("dry-run")) {
+            out[variables.at(path)] = running[path].image.empty() ? use.image : running[path].image;
+        } else if (variables.contains(path)) {
             NL_TRY(out[variables.at(path)], packer.pack(path, use, running[path].image));
         }
     }

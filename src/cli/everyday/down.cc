@@ -1,6 +1,7 @@
 // `down` stops a project, and deletes its own volumes on request.
 #include "base/shell_quote.h"
 #include "cli/deploy/imported_values.h"
+#include "cli/deploy/project_record.h"
 #include "cli/deploy/project_selection.h"
 #include "cli/everyday/forward.h"
 #include "cli/everyday/project_data.h"
@@ -148,9 +149,10 @@ Result<int> run_down(Context& context, Api& api) {
             advice_to_stop_service(context, job, target.services.front())
         );
     }
-    if (job.is_null() && !release::split_environment_job(target.id).environment.empty()) {
-        NL_TRY(const bool has_existed, has_environment_existed(api, target.id));
-        if (!has_existed) {
+    if (const auto [name, environment] = release::split_environment_job(target.id);
+        job.is_null() && !environment.empty()) {
+        NL_TRY(const release::Project project, read_adopted_project(api, name));
+        if (!project.environments.contains(environment)) {
             return failure(
                 "Nothing was stopped, because there has never been a job \"{}\". Check the "
                 "environment's name with `{} job status`.",

@@ -343,7 +343,7 @@ Result<InstanceFinder> InstanceFinder::open(
         out.allocation_ = Doc(alloc)["ID"].text();
         return out;
     }
-    auto target = resolver.resolve({});
+    auto target = resolver.resolve({.enters_task = true});
     if (!target && !names.empty() && !is_temporary(target.error()) &&
         !resolver.is_local_service(names.front())) {
         NL_TRY(const Value submitted, find_submission(named, api, names.front()));

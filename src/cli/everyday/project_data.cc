@@ -65,7 +65,7 @@ std::string reason_in_request(const RequestedVolume& request) {
     }
     const bool is_external = !request.block["Create"].flag() ||
                              request.block["AccessMode"].text() == "single-node-multi-writer";
-    return is_external ? "an external volume" : "";
+    return is_external ? "an external volume, or one that two versions share" : "";
 }
 
 /// Returns why the volume's record keeps it; empty if it does not.

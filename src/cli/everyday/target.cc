@@ -1,6 +1,7 @@
 #include "cli/everyday/target.h"
 
 #include "base/shell_quote.h"
+#include "cli/deploy/project_record.h"
 #include "release/environments.h"
 
 #include <algorithm>
@@ -220,7 +221,7 @@ Result<std::string> TargetResolver::job_in_environment(
     }
     const std::string job = own.empty() ? release::environment_job(name, *environment) : name;
     // The variable does not keep a command from reading a job that has no such environment.
-    const bool is_binding = is_flag || rule.changes_job || rule.allows_rest ||
+    const bool is_binding = is_flag || rule.changes_job || rule.allows_rest || rule.enters_task ||
                             (usable_project() != nullptr && usable_project()->id == job);
     if (is_binding) {
         return job;

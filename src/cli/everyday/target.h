@@ -34,6 +34,8 @@ struct TargetRule {
     /// At most one service is read, and other words are left to the command.
     bool allows_rest{};
     bool allows_undeployed{};
+    /// The command reaches into a task, so a name never leaves the selected environment.
+    bool enters_task{};
 };
 
 class TargetResolver {

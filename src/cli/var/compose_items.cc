@@ -12,7 +12,23 @@ namespace {
 
 constexpr std::string_view kJobVariables = "nomad/jobs/";
 
+StringMap item_texts(const Value::Map& items) {
+    StringMap out;
+    for (const auto& [name, value] : items) {
+        out[name] = Doc(value).text();
+    }
+    return out;
+}
+
 }  // namespace
+
+Value::Map with_rebuilt_items(Value::Map wanted, const Value::Map& items) {
+    for (const auto& [name, value] :
+         release::rebuilt_items(item_texts(items), item_texts(wanted))) {
+        wanted[name] = value;
+    }
+    return wanted;
+}
 
 Result<std::string> adopt_unread_items(
     Api& api, const std::string& path, const Value::Map& wanted, Value::Map& items
@@ -34,12 +50,8 @@ Result<std::string> adopt_unread_items(
     }
     record->second = release::import_record_without(Doc(record->second).text(), unread);
     if (!Doc(job)["Meta"][model::kValueSetMeta].is_null()) {
-        StringMap values;
-        for (const auto& [name, value] : wanted) {
-            values[name] = Doc(value).text();
-        }
         record->second = release::record_with_user_values(
-            Doc(record->second).text(), values, Doc(job)["JobModifyIndex"].integer()
+            Doc(record->second).text(), item_texts(wanted), Doc(job)["JobModifyIndex"].integer()
         );
     }
     bool is_passed_on = false;
@@ -66,15 +78,8 @@ Result<std::string> adopt_unread_items(
 }
 
 bool has_same_values(const Value::Map& items, const Value::Map& before) {
-    const auto texts = [](const Value::Map& map) {
-        StringMap out;
-        for (const auto& [name, value] : map) {
-            out[name] = Doc(value).text();
-        }
-        return out;
-    };
-    const StringMap now = texts(items);
-    const StringMap then = texts(before);
+    const StringMap now = item_texts(items);
+    const StringMap then = item_texts(before);
     return release::differing_items(now, then).empty() &&
            release::added_items(now) == release::added_items(then);
 }
@@ -85,12 +90,8 @@ void warn_of_outdated_items(
     if (!path.starts_with(kJobVariables)) {
         return;
     }
-    StringMap stored;
-    for (const auto& [name, value] : items) {
-        stored[name] = Doc(value).text();
-    }
     for (const std::string& warning :
-         release::outdated_item_warnings(path.substr(kJobVariables.size()), stored)) {
+         release::outdated_item_warnings(path.substr(kJobVariables.size()), item_texts(items))) {
         context.warn_last(warning);
     }
 }

@@ -14,6 +14,9 @@ Result<std::string> adopt_unread_items(
     Api& api, const std::string& path, const Value::Map& wanted, Value::Map& items
 );
 
+/// Returns `wanted` and the new values of those `items` that `deploy` has built from one of them.
+Value::Map with_rebuilt_items(Value::Map wanted, const Value::Map& items);
+
 /// Returns true if the items differ at most in the marks that apply values to all versions.
 bool has_same_values(const Value::Map& items, const Value::Map& before);
 

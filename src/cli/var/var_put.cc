@@ -162,7 +162,9 @@ Result<Value::Map> read_arguments(const Context& context, const std::vector<std:
     }
     for (const auto& [name, value] : items) {
         if (value.as_string() == nullptr) {
-            return fail(ErrorCode::InvalidArgument, "the value of item \"{}\" must be a string", name);
+            return fail(
+                ErrorCode::InvalidArgument, "the value of item \"{}\" must be a string", name
+            );
         }
     }
     out.insert_or_assign("Items", with_texts(Value(std::move(items))));
@@ -212,7 +214,8 @@ Result<int> run_put(Context& context) {
 
     const std::string path = Doc(body.contains("Path") ? body.at("Path") : Value()).text();
     if (path.empty()) {
-        return context.usage_error("Unable to determine the variable's path: pass it as an argument");
+        return context.usage_error("Unable to determine the variable's path: pass it as an argument"
+        );
     }
     if (Doc(body.at("Items")).map().empty()) {
         return failure("A variable needs at least one item, written key=value");
@@ -230,7 +233,9 @@ Result<int> run_put(Context& context) {
     if (!check.empty()) {
         const auto parsed = parse_integer(check);
         if (!parsed || *parsed < 0) {
-            return failure("Invalid -check-index value \"{}\": must be a non-negative integer", check);
+            return failure(
+                "Invalid -check-index value \"{}\": must be a non-negative integer", check
+            );
         }
         index = static_cast<std::uint64_t>(*parsed);
     }
@@ -352,7 +357,9 @@ Result<int> change_items(
             Value::Map{{"Path", path}, {"Items", items}}
         );
         if (written && has_same_values(items, Doc(current)["Items"].map())) {
-            context.line("Variable \"{}\" is unchanged, and the values now apply to all versions", path);
+            context.line(
+                "Variable \"{}\" is unchanged, and the values now apply to all versions", path
+            );
             warn_of_outdated_items(context, path, items);
             return follow_variable_change(
                 context,
@@ -378,7 +385,8 @@ Result<int> change_items(
         }
     }
     return failure(
-        "Variable \"{}\" was not changed: it is locked, or {} attempts conflicted with other writers. Try again later.",
+        "Variable \"{}\" was not changed: it is locked, or {} attempts conflicted with other "
+        "writers. Try again later.",
         path,
         kMergeTries
     );
@@ -409,10 +417,11 @@ Result<int> run_var_set(Context& context, Api& api) {
     warn_of_keys(context, wanted);
     std::string note;
     Result<int> code = change_items(context, api, [&](Value::Map& items) -> Result<void> {
-        for (const auto& [key, value] : wanted) {
+        const Value::Map all = with_rebuilt_items(wanted, items);
+        for (const auto& [key, value] : all) {
             items.insert_or_assign(key, value);
         }
-        NL_TRY(note, adopt_unread_items(api, trimmed_path(context.argument(0)), wanted, items));
+        NL_TRY(note, adopt_unread_items(api, trimmed_path(context.argument(0)), all, items));
         return {};
     });
     if (code && !note.empty()) {
@@ -573,8 +582,10 @@ void add_var_put_commands(Registry& registry) {
         .usage("[options] <path> [<key>=<value>]...")
         .arguments(1, kManyArguments, "at least one argument: <path>")
         .help(
-            "Writes a variable from the given items, or from a specification in a file (@file) or on standard\n"
-            "input (-). A value can also be @file or -. Without -force, an existing variable is overwritten\n"
+            "Writes a variable from the given items, or from a specification in a file (@file) or "
+            "on standard\n"
+            "input (-). A value can also be @file or -. Without -force, an existing variable is "
+            "overwritten\n"
             "only if its modify index matches the one that you give."
         )
         .example("var put app/db user=u password=@secret.txt")
@@ -582,9 +593,15 @@ void add_var_put_commands(Registry& registry) {
         .bool_flag("detach", kDetachFromVariable)
         .bool_flag("force", "Overwrite an existing variable, replacing all its items.")
         .bool_flag("verbose", "Print more details.")
-        .text_flag("check-index", "Write only if the modify index matches this value; 0 requires that the variable is new.")
         .text_flag(
-            "in", "The specification's format, hcl or json. By default, it is detected from the first character."
+            "check-index",
+            "Write only if the modify index matches this value; 0 requires that the variable is "
+            "new."
+        )
+        .text_flag(
+            "in",
+            "The specification's format, hcl or json. By default, it is detected from the first "
+            "character."
         )
         .text_flag("out", "The output format: go-template, hcl, json, none or table.")
         .text_flag("template", "A Go template, with -out go-template.")

@@ -204,8 +204,9 @@ def test_an_unchanged_project_of_an_earlier_release_stays_as_it_is(project, comm
     before, generated = project.containers(), file.read_text()
     for text in (generated, generated.replace('job "', '# An edit.\njob "', 1)):
         file.write_text(text)
-        said = project.deploy()
-        assert "Nothing has changed" in said and "no longer" not in said and project.containers() == before
+        # The migration's number of retries may change, which needs no new container.
+        assert "no longer" not in project.deploy() and project.containers() == before
+        assert "Nothing has changed" in project.deploy()
 
 
 def test_a_release_keeps_what_the_cluster_has_changed_and_names_what_it_takes_away(project):
@@ -335,13 +336,13 @@ def test_the_runtime_reserves_only_a_free_gpu(project):
     assert holders(model=DB | plain, trainer={"image": "local/app:1", "gpus": "all"}) == (["trainer"], True)
 
 
-def test_var_set_and_deploy_name_the_items_that_were_built_from_a_changed_name(project):
-    values = {"PASSWORD": "${PASSWORD}", "DATABASE_URL": "db://shop:${PASSWORD}@db", "ALIAS": "${QUEUE_URL}", "OTHER_TOKEN": "leaked"}
+def test_var_set_and_deploy_name_the_built_items_that_cannot_follow_a_changed_name(project):
+    values = {"PASSWORD": "${PASSWORD}", "DATABASE_URL": "db://shop:${PASSWORD}@db", "ALIAS": "${QUEUE_URL}${QUEUE_URL}", "OTHER_TOKEN": "leaked"}
     project.write({".env": "PASSWORD=leaked\nQUEUE_URL=mq://shop:${PASSWORD}@mq\n"}, app={"image": "local/app:1", "environment": values})
     assert "built from" not in project.deploy("-detach")
     changed = project.cli("var", "set", "-detach", f"nomad/jobs/{project.job}", "PASSWORD=rotated").stderr
     for said in (changed, project.deploy("-detach")):
-        assert f"var set nomad/jobs/{project.job} ALIAS=VALUE DATABASE_URL=VALUE" in said
+        assert f"var set nomad/jobs/{project.job} ALIAS=VALUE" in said and "DATABASE_URL" not in said
         assert not re.search("OTHER_TOKEN|leaked|rotated", said)
     edit(project.directory / ".env", "leaked", "rotated")
     assert "built from" not in project.deploy("-detach")

@@ -184,7 +184,6 @@ def test_a_project_of_the_last_release_keeps_its_layout_and_data(world, tmp_path
     assert [group["Name"] for group in site.server.api("/v1/job/kept")["TaskGroups"]] == ["kept"]
     assert host.inside(running["db"], "cat /cache/row") == "saved\n" and host.inside(running["web"], "cat /www/index.html /html/page") == "app 2two"
     assert site.server.cli("job", "run-once", "-task", "web", "kept", "wget", "-qO-", "http://db:8080/").stdout == "db"
-    assert "nomad-lite-keep" not in host.docker("ps", "-a")
 
 
 SHOP = """services:

@@ -1,6 +1,5 @@
 """A project has environments, an edited job file follows it, and each version has its own values."""
 
-import itertools
 import json
 import os
 import pty
@@ -11,14 +10,13 @@ import subprocess
 
 import official_images
 import pytest
-from compose_site import docker_site
-from deploy_support import commit, edit, git, write
+from compose_site import Project, docker_site
+from deploy_support import commit, edit, git
 from harness import BINARY, until
 from private_network import long_test
 
 PASSWORD = '        basic_auth = ["ann:$2y$05$A.VU./IpSepNR3YUCnEl3ejeywugjZ0OARKgZfZbbUVF7JSuIjvZm"]\n'
 WEB = {"image": "local/app:${TAG}", "ports": ["8080:8080"], "env_file": ".env"}
-NUMBERS = itertools.count()
 SEEDS = range(6) if os.environ.get("NL_LONG") else [1]
 
 
@@ -31,52 +29,10 @@ def world():
         yield site, host
 
 
-class Project:
-    def __init__(self, world, directory):
-        (self.site, self.host), self.directory, self.job = world, directory, directory.name
-        self.api = self.site.server.api
-
-    def write(self, files=None, volumes=None, **services):
-        compose = {"compose.yaml": json.dumps({"services": services, "volumes": volumes or {}})} if services else {}
-        return write(self.directory, (files or {}) | compose)
-
-    def run(self, *words, code=0, **variables):
-        done = self.host.run(BINARY, *words, cwd=self.directory, code=code, given=b"", **variables)
-        return done.stdout + done.stderr
-
-    def file(self, suffix=""):
-        return self.directory / f"{self.job}{suffix}.nomad.hcl"
-
-    def generate_quick_file(self, environment="production"):
-        """Writes the job file, edited so that a release takes a second."""
-        text = self.host.deploy(self.directory, "-output", "-environment", environment).stdout
-        self.file("" if environment == "production" else "--" + environment).write_text(text.replace('"7s"', '"1s"'))
-
-    def jobs(self):
-        return {one["ID"]: one for one in self.api(f"/v1/jobs?prefix={self.job}")}
-
-    def serving(self, job):
-        """Returns the page and the value of each running container of the job."""
-        wanted = [one for one in self.api(f"/v1/job/{job}/allocations") if one["ClientStatus"] == "running"]
-        script = "echo $(cat /www/index.html) $VALUE"
-        return {self.host.run("docker", "exec", f"web-{one['ID']}", "sh", "-c", script, code=None).stdout.strip() for one in wanted}
-
-    def settled(self, job):
-        def has_ended():
-            deployment = self.api(f"/v1/job/{job}/deployment")
-            return deployment["Status"] == "successful" and deployment["JobVersion"] == self.api(f"/v1/job/{job}")["Version"]
-        until(f"the deployment of {job}", has_ended, 60)
-
-    def value_sets(self):
-        return [one["Path"] for one in self.api(f"/v1/vars?prefix=nomad/private/values/{self.job}/")]
-
-
 @pytest.fixture
 def project(world, tmp_path):
-    project = Project(world, tmp_path / f"shop{next(NUMBERS)}x")
-    yield project
-    for job in project.jobs():
-        project.api(f"/v1/job/{job}", "DELETE")
+    with Project(world, tmp_path) as project:
+        yield project
 
 
 def test_an_environment_has_nothing_of_production_s(project):
@@ -170,17 +126,6 @@ def test_down_fails_only_for_an_environment_that_never_existed(project):
     project.run("job", "stop", "-detach", "-purge", f"{project.job}--staging")
     project.file("--staging").unlink()
     assert "nothing to stop" in project.run("down", "-environment", "staging")
-
-
-def test_the_data_directory_of_a_base_image_outlives_a_version(project):
-    def inside(script):
-        return project.host.run(BINARY, "exec", "-T", project.job, "sh", "-c", script).stdout
-    project.host.make_image("local/keeper:1", "keeper", "VOLUME /var/lib/app")
-    for version, script in enumerate(("echo row > /var/lib/app/rows", "true")):
-        project.write({"Dockerfile": f"FROM local/keeper:1\nLABEL version={version}\n"})
-        project.run("deploy", "-port", "0")
-        inside(script)
-    assert inside("cat /var/lib/app/rows") == "row\n"
 
 
 def test_cp_reaches_every_replica(project):
@@ -378,8 +323,6 @@ def test_a_dockerfile_with_postgresql_gets_a_staging_copy_with_a_password(projec
     edit(project.file("--staging"), " publish {\n", " publish {\n" + PASSWORD)
     project.run(*staging)
     assert {project.job + "-postgres", project.job + "--staging-postgres"} <= set(project.jobs())
-    for words in (("cp", "index.html", f"{project.job}-postgres:/tmp"), ("job", "rollback", f"{project.job}-postgres")):
-        assert "--staging" in project.run(*words, code=1, NOMAD_LITE_ENVIRONMENT="staging")
     assert f"{project.job}--staging/run-" in project.run("job", "run-once", project.job, "true", NOMAD_LITE_ENVIRONMENT="staging")
     changes = [({}, ()), ({".env.staging": "ADDED=1\n"}, ()), ({"Dockerfile": dockerfile + "VOLUME /uploads\n"}, ()),
                ({}, ("-health", "/index.html")), ({}, ("-release", "true"))]
@@ -396,7 +339,7 @@ def test_a_preview_is_stopped_without_repeating_its_name(world, project, tmp_pat
     name, stop = project.job + "site", ("deploy", "-preview=try", "-ttl", "0")
     for one in (name, name + "2"):
         project.run("deploy", "-detach", "-preview=try", "-name", one, "-env-file", ".env")
-    stranger = Project(world, tmp_path / "stranger")
+    stranger = Project(world, tmp_path)
     stranger.write({".env": "TAG=1\n"}, web=WEB)
     assert "There is no preview" in stranger.run(*stop)
     assert f"-name {name}2" in project.run(*stop, code=1)

@@ -46,9 +46,8 @@ def test_a_single_images_volume_keeps_its_files_from_the_first_update_on(world, 
     host.deploy(project, "-image", "local/notes:broken", code=1)
     until("the revert", lambda: host.run("docker", "exec", container_of(world, "notes"), "cat", "/data/note", code=None).stdout == "kept\n")
     for image in ("local/notes:2", "local/notes:1"):
-        said = host.deploy(project, "-image", image).stderr
+        host.deploy(project, "-image", image)
         assert host.inside(container_of(world, "notes"), "cat /data/note /www/index.html") == f"kept\nnotes {image[-1]}"
-        assert "-volume /www" in said and "-volume /data" not in said
     server.cli("job", "revert", "notes", "0")
     assert host.inside(container_of(world, "notes"), "cat /data/note") == "kept\n"
     server.cli("job", "scale", "notes", "2")

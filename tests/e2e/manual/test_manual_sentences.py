@@ -177,6 +177,8 @@ ELSEWHERE = {
     "nomad-lite network peer add laptop > cluster.conf": "tests/e2e/services/test_private_network.py",
     "nomad-lite network peer delete laptop": "tests/e2e/services/test_private_network.py",
     "deploy -from staging": "tests/e2e/deploy/test_environments.py",
+    "deploy -dry-run": "tests/e2e/deploy/test_deploy_plans.py",
+    "deploy -start-first": "tests/e2e/deploy/test_deploy_plans.py",
     "deploy web": "tests/e2e/deploy/test_environments.py",
     "exec -t": "tests/e2e/deploy/test_environments.py",
     "volume backup -files": "tests/e2e/volumes/test_bucket_backups.py",
