@@ -55,6 +55,7 @@ mkdir "$HOME/shop" && cd "$HOME/shop"
 echo from the Dockerfile > index.html
 printf 'FROM base:1\\nCOPY index.html /www/\\nEXPOSE 8000\\nSTOPSIGNAL SIGKILL\\nCMD ["httpd", "-f", "-p", "8000", "-h", "/www"]\\n' > Dockerfile
 """
+REFRESH = "nomad-lite refresh -yes -environment staging"
 BRANCH = """echo from git > index.html
 git init -q && git add . && git commit -qm first && git checkout -qb fix-cart
 git remote add cluster "$PWD/shop.git"
@@ -77,7 +78,9 @@ def web_app():
 def deploying():
     return [
         APPLICATION, *page("deploy.md", until="Previewing a branch"), "visit -H 'Host: shop.apps.example.org' localhost",
-        *page("environments.md", meanwhile=[("sed -i", "visit -u ann:sesame -H 'Host: shop--staging.apps.example.org' localhost")]),
+        # This project has no data. test_project_databases.py refreshes two that have.
+        *page("environments.md", meanwhile=[("sed -i", "visit -u ann:sesame -H 'Host: shop--staging.apps.example.org' localhost")],
+              filled_in=[(REFRESH, f"({REFRESH} 2>&1 || true) | grep 'has no volume'")]),
         BRANCH, *page("deploy.md", since="Previewing a branch", until="Other kinds of directory"),
         "visit -H 'Host: shop-fix-cart.apps.example.org' localhost",
         "docker save -o shop.tar localhost/nomad-lite/shop", *page("images.md"),
