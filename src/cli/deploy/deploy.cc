@@ -7,6 +7,7 @@
 #include "cli/deploy/engine_query.h"
 #include "cli/deploy/inventory.h"
 #include "cli/deploy/job_adjustments.h"
+#include "cli/deploy/job_identity.h"
 #include "cli/deploy/job_images.h"
 #include "cli/deploy/preview.h"
 #include "cli/deploy/preview_flags.h"
@@ -25,11 +26,8 @@
 #include "cli/deploy/version_submitter.h"
 #include "cli/deploy/volume_files.h"
 #include "detect/application.h"
-#include "detect/generated_file.h"
-#include "detect/label.h"
 #include "release/carried_over.h"
 #include "release/deployment.h"
-#include "release/environments.h"
 #include "release/job_outline.h"
 #include "release/job_parts.h"
 #include "release/version_values.h"
@@ -45,11 +43,6 @@ bool has_image_artifact(Doc job) {
             return artifact["GetterSource"].text().starts_with(api::kImageSource);
         });
     });
-}
-
-std::string first_check_type(Doc job) {
-    const std::vector<Doc> services = services_of_job(job);
-    return services.empty() ? "" : services.front()["Checks"].at(0)["Type"].text();
 }
 
 /// What the job file needs to become a job.
@@ -88,32 +81,34 @@ public:
             return 0;
         }
         NL_TRY(Value draft, source_.parse_draft());
-        NL_TRY_VOID(find_registered_job(draft));
-        NL_TRY_VOID(check_target(draft));
+        NL_TRY_VOID(job_.find_registered_job(draft));
+        NL_TRY_VOID(job_.check_target(draft));
         if (stops_preview()) {
-            return stop_preview();
+            return job_.stop_preview();
         }
         if (!is_preview() && !context_.on("replace")) {
-            NL_TRY_VOID(
-                check_same_project(api_, before_, draft, source_.file().text, source_.is_new_file())
-            );
-            NL_TRY_VOID(check_no_web_edit(api_, before_, source_.file().text));
+            NL_TRY_VOID(check_same_project(
+                api_, job_.before(), draft, source_.file().text, source_.is_new_file()
+            ));
+            NL_TRY_VOID(check_no_web_edit(api_, job_.before(), source_.file().text));
         }
         NL_TRY_VOID(source_.load_edited_project(draft));
         NL_TRY(draft, source_.parse_draft());
-        NL_TRY(const Value planned, as_deployed(draft));
-        NL_TRY_VOID(check_environment());
+        NL_TRY(const Value planned, job_.as_deployed(draft));
+        NL_TRY_VOID(job_.check_environment());
         NL_TRY_VOID(gather_request(draft));
         NL_TRY(const model::Job typed, typed_version(planned));
         NL_TRY_VOID(release::check_request(typed, record_, request_));
         if (context_.flags().given("from")) {
-            NL_TRY(promoted_, find_promoted_version(context_, api_, project_name(), id_));
+            NL_TRY(
+                promoted_, find_promoted_version(context_, api_, job_.project_name(), job_.id())
+            );
         }
         NL_TRY_VOID(check_hosts_are_free(api_, planned));
-        NL_TRY_VOID(check_service_names_are_free(api_, planned, before_));
+        NL_TRY_VOID(check_service_names_are_free(api_, planned, job_.before()));
         NL_TRY_VOID(is_dry_run() ? Result<void>() : source_.write());
         if (const auto flags = source_.preview_flags(); flags && is_preview() && !is_dry_run()) {
-            store_preview_flags(api_, id_, *flags);
+            store_preview_flags(api_, job_.id(), *flags);
         }
         source_.print_notes(draft);
         NL_TRY_VOID(check_mounts_outlive_push(context_, directory_, planned));
@@ -121,30 +116,27 @@ public:
             return print_plan(draft);
         }
         const compose::Import* converted = project() != nullptr ? &project()->result : nullptr;
-        VersionSubmitter submitter(context_, api_, source_.file(), id_, before_, converted);
+        VersionSubmitter submitter(
+            context_, api_, source_.file(), job_.id(), job_.before(), converted
+        );
         return finish(deploy(draft, submitter), submitter);
     }
 
 private:
-    bool is_preview() const { return context_.flags().given("preview"); }
+    bool is_preview() const { return job_.is_preview(); }
     bool is_dry_run() const { return context_.on("dry-run"); }
-    const model::Job* registered() const { return registered_ ? &*registered_ : nullptr; }
     bool stops_preview() const {
         return is_preview() && context_.flags().duration("ttl") <= Duration{};
     }
     const ComposeProject* project() const { return source_.project(); }
     const std::string& environment() const { return source_.selection().environment; }
-    /// Returns the name of production's job.
-    std::string project_name() const {
-        return environment().empty() ? name_ : release::split_environment_job(name_).project;
-    }
     ImageSources image_sources(Doc draft) const {
         return {
             directory_,
             draft,
             project() != nullptr ? &project()->result : nullptr,
             environment(),
-            before_
+            job_.before()
         };
     }
 
@@ -194,7 +186,7 @@ private:
 
     /// Lets the nodes free the images of older versions when their disks are low.
     void update_needed_images() {
-        if (const auto sent = ask_engines(api_, id_, {{"UpdateNeededImages", true}}); !sent) {
+        if (const auto sent = ask_engines(api_, job_.id(), {{"UpdateNeededImages", true}}); !sent) {
             context_.ui().warn(
                 "Older images stay until the next deployment: " + sent.error().message
             );
@@ -207,7 +199,7 @@ private:
         const auto is_from_user = [this](const std::string& name) {
             return release::has_user_value(values_.before, name);
         };
-        return has_value_set(before_) && std::ranges::none_of(values_.replaced, is_from_user);
+        return has_value_set(job_.before()) && std::ranges::none_of(values_.replaced, is_from_user);
     }
 
     /// Keeps or undoes the imported values, and returns the exit code.
@@ -217,97 +209,31 @@ private:
         const bool is_waiting = submitter.outcome() == RolloutOutcome::Kind::Unplaced;
         const bool has_failed =
             !deployed && !is_waiting && !submitter.is_released() && !may_continue;
-        if (has_failed && !before_.is_null()) {
-            undo_value_import(context_, api_, id_, values_);
+        if (has_failed && !job_.before().is_null()) {
+            undo_value_import(context_, api_, job_.id(), values_);
         } else if (submitter.is_registered() && project() != nullptr && !is_preview()) {
             store_project_inputs(context_, api_, *project());
         }
         if (deployed) {
             if (values_.is_staged && (!context_.on("detach") || keeps_own_values())) {
-                settle_values(api_, id_);
+                settle_values(api_, job_.id());
             }
             return 0;
         }
         submitter.warn_of_changed_services();
         context_.ui().error(
             deployed.error().message +
-            (may_continue ? ". The deployment may still succeed. More: nomad-lite job status " + id_
-                          : submitter.running_version_note())
+            (may_continue
+                 ? ". The deployment may still succeed. More: nomad-lite job status " + job_.id()
+                 : submitter.running_version_note())
         );
         return is_waiting ? 2 : 1;
     }
 
-    // ---- the job's identity
-
-    Result<void> find_registered_job(Doc draft) {
-        name_ = draft["ID"].text();
-        NL_TRY(id_, job_id());
-        NL_TRY(before_, api_.find({"job", id_}));
-        NL_TRY(registered_, typed_registered_job(before_));
-        if (is_preview() && !before_.is_null() &&
-            Doc(before_)["Meta"][kPreviewOf].text() != name_) {
-            return failure(
-                "job {} already exists and is not a preview of this job: choose another name with "
-                "-preview=NAME",
-                id_
-            );
-        }
-        if (source_.generated() != nullptr && !before_.is_null()) {
-            NL_TRY(const bool was_healthy, has_been_healthy());
-            running_check_ = was_healthy ? first_check_type(before_) : "";
-        }
-        return {};
-    }
-
-    Result<void> check_target(Doc draft) {
-        if (is_preview() && !environment().empty()) {
-            return failure(
-                "a preview is a copy of production, and not of {}: leave out -preview, or pass "
-                "-environment production",
-                environment()
-            );
-        }
-        release::TargetFacts facts = command_facts(context_, api_, draft);
-        facts.effect = release::Effect::Deploys;
-        facts.is_named = facts.is_named || is_preview();
-        facts.is_new_file = source_.is_new_file();
-        const auto record = detect::read_generation_record(source_.file().text);
-        facts.is_compose =
-            record ? record->options.compose : !detect::compose_file_in(source_.tree()).empty();
-        NL_TRY(
-            const release::Target target,
-            decide_target(context_, api_, facts, {directory_, source_.file().text, before_})
-        );
-        return target.doubt.empty() ? Result<void>() : doubt_error(context_, target, before_);
-    }
-
-    /// Fails if an environment would take over another job.
-    Result<void> check_environment() {
-        if (environment().empty()) {
-            return {};
-        }
-        const std::string expected = release::environment_job(
-            detect::first_nonempty({source_.selection().project, project_name()}), environment()
-        );
-        if (id_ != expected) {
-            return failure("the job in {} must be named {}", source_.file().name, expected);
-        }
-        NL_TRY(const std::string source, registered_source(api_, before_));
-        const auto record = detect::read_generation_record(source);
-        const bool is_other_job = !before_.is_null() && source_.is_new_file() &&
-                                  (!record || record->options.environment != environment());
-        if (is_other_job && !context_.on("replace")) {
-            return failure(
-                "job {} already exists and is not this environment: choose another name for the "
-                "environment, or use -replace to take over the job with its secrets and data",
-                id_
-            );
-        }
-        return {};
-    }
+    // ---- the request
 
     Result<void> gather_request(Doc draft) {
-        NL_TRY(record_, read_project(api_, project_name()));
+        NL_TRY(record_, read_project(api_, job_.project_name()));
         request_ = {
             .environment = environment(),
             .is_preview = is_preview(),
@@ -329,7 +255,7 @@ private:
         if (environment().empty()) {
             return {};
         }
-        NL_TRY(const Value registered, api_.find_if_allowed({"job", project_name()}));
+        NL_TRY(const Value registered, api_.find_if_allowed({"job", job_.project_name()}));
         NL_TRY(const auto production, typed_registered_job(registered));
         request_.production = {
             production.value_or(model::Job()), for_display(typed_job(production_draft()))
@@ -352,86 +278,6 @@ private:
         return parsed ? parsed->job : Value();
     }
 
-    Result<std::string> job_id() const {
-        if (!is_preview()) {
-            return name_;
-        }
-        const std::string branch = preview_name(context_, directory_);
-        if (detect::as_label(branch).empty()) {
-            return failure(
-                "cannot name the preview because there is no current git branch; use -preview=NAME"
-            );
-        }
-        return preview_id(name_, branch);
-    }
-
-    /// Returns true if a version of the job runs, or one that was stopped had become healthy.
-    Result<bool> has_been_healthy() {
-        NL_TRY(const auto running, running_version(api_, id_));
-        return running || source_.is_new_file() ? running.has_value()
-                                                : has_stable_version(api_, id_);
-    }
-
-    Result<int> stop_preview() {
-        if (before_.is_null() && source_.is_new_file() && !context_.flags().given("name")) {
-            NL_TRY_VOID(find_preview_with_other_name());
-        }
-        if (!before_.is_null()) {
-            NL_TRY_VOID_OR(api_.remove({"job", id_}), "failed to stop the preview {}", id_);
-            NL_TRY_VOID(stop_preview_databases(api_, before_));
-        }
-        print_progress(
-            context_,
-            before_.is_null() ? fmt::format("There is no preview {}.", id_)
-                              : fmt::format("Stopped the preview {}.", id_)
-        );
-        return 0;
-    }
-
-    /// A preview writes no job file that would keep its -name, but its job has the project's ID.
-    Result<void> find_preview_with_other_name() {
-        const std::string branch = preview_name(context_, directory_);
-        NL_TRY(const Value jobs, api_.find_if_allowed({"jobs"}, {{"meta", "true"}}));
-        const std::string own = project_id_in(source_.file().text);
-        std::vector<std::string> names;
-        for (const Doc job : Doc(jobs).list()) {
-            const std::string name = job["Meta"][kPreviewOf].text();
-            const bool is_own = !own.empty() && job["Meta"][kPreviewProject].text() == own;
-            if (is_own && !job["Stop"].flag() && job["ID"].text() == preview_id(name, branch)) {
-                names.push_back(name);
-                id_ = job["ID"].text();
-                NL_TRY(before_, api_.find({"job", id_}));
-            }
-        }
-        if (names.size() > 1) {
-            return failure(
-                "this project has several previews of {}: choose one with -name {}",
-                branch,
-                fmt::join(names, " or -name ")
-            );
-        }
-        return {};
-    }
-
-    /// Converts the job to a preview if -preview is set.
-    Result<Value> as_deployed(Value job) {
-        if (!is_preview()) {
-            return job;
-        }
-        const std::string flags =
-            source_.preview_flags().value_or(Doc(before_)["Meta"][kPreviewFlags].text());
-        if (!flags.empty()) {
-            member_object(job, "Meta")[kPreviewFlags] = flags;
-        }
-        // Other previews have a job file, or the directory's name. Changing their meta would
-        // restart them.
-        if (source_.is_new_file() && context_.flags().given("name")) {
-            member_object(job, "Meta")[kPreviewProject] = project_id_in(source_.file().text);
-        }
-        NL_TRY(const std::string domain, publishing_domain(api_));
-        return preview_job(std::move(job), id_, domain, context_.flags().duration("ttl"));
-    }
-
     // ---- gathering
 
     Result<VersionInputs> gather_inputs(Doc draft) {
@@ -447,8 +293,9 @@ private:
         for (const auto& [path, use] : populated_directories(draft)) {
             out.directories[path] = use.task;
         }
-        if (registered_ && request_.is_generated && project() == nullptr && !is_preview()) {
-            NL_TRY(written_volumes_, find_written_image_volumes(api_, *registered_));
+        if (job_.registered() != nullptr && request_.is_generated && project() == nullptr &&
+            !is_preview()) {
+            NL_TRY(written_volumes_, find_written_image_volumes(api_, *job_.registered()));
         }
         const ImageVolumeFacts volumes{
             written_volumes_, release::discarded_paths(record_, request_)
@@ -462,13 +309,13 @@ private:
                 );
             }
         }
-        NL_TRY(out.pins, source_.complete(out.images, id_, before_, volumes));
+        NL_TRY(out.pins, source_.complete(out.images, job_.id(), job_.before(), volumes));
         NL_TRY(StringMap files, prepare_volumes(directories));
         out.images.merge(files);
         if (is_built && out.images.contains("image")) {
-            NL_TRY_VOID(source_.adopt_built_image(out.images.at("image"), before_, volumes));
+            NL_TRY_VOID(source_.adopt_built_image(out.images.at("image"), job_.before(), volumes));
         }
-        if (running_check_ == "tcp" && is_health_assumed()) {
+        if (job_.running_check() == "tcp" && is_health_assumed()) {
             NL_TRY_VOID(source_.check_only_the_port());
         }
         out.commit = is_built ? current_commit(context_, directory_) : "";
@@ -504,22 +351,25 @@ private:
         if (is_dry_run() && !context_.on("no-build")) {
             // The plan then shows what changes apart from the images.
             for (auto& [variable, image] : placeholders) {
-                const auto running = running_images(before_, draft, {{variable, image}}, "");
+                const auto running = running_images(job_.before(), draft, {{variable, image}}, "");
                 image = running && running->contains(variable) ? running->at(variable) : image;
             }
             return placeholders;
         }
         if (!context_.on("no-build")) {
-            return make_images(context_, api_, image_sources(draft), id_, placeholders);
+            return make_images(context_, api_, image_sources(draft), job_.id(), placeholders);
         }
-        NL_TRY(const Value running, before_.is_null() ? api_.find({"job", name_}) : before_);
+        NL_TRY(
+            const Value running,
+            job_.before().is_null() ? api_.find({"job", job_.name()}) : job_.before()
+        );
         return running_images(running, draft, placeholders, "-no-build");
     }
 
     /// Checks that nothing else uses the job's data, and uploads the directories that populate it.
     Result<StringMap> prepare_volumes(const StringMap& directories) {
         NL_TRY(Value draft, source_.parse_draft());
-        NL_TRY(const Value job, as_deployed(std::move(draft)));
+        NL_TRY(const Value job, job_.as_deployed(std::move(draft)));
         StringMap copied;
         for (const auto& [path, use] : populated_directories(job)) {
             copied[use.volume] = path;
@@ -532,13 +382,13 @@ private:
             (project() != nullptr || std::ranges::any_of(typed.task_groups, may_have_data))) {
             NL_TRY_VOID(check_takeover(context_, api_, directory_, job, copied));
         }
-        return pack_volume_files(context_, api_, directory_, job, before_, directories);
+        return pack_volume_files(context_, api_, directory_, job, job_.before(), directories);
     }
 
     /// Returns true if this command chose to check "/" of a new application. For one that already
     /// runs, a missing page more likely means a broken version, and so it does for a later preview.
     bool is_health_assumed() const {
-        return source_.assumes_front_page() && running_check_ != "http" &&
+        return source_.assumes_front_page() && job_.running_check() != "http" &&
                (source_.is_new_file() || !is_preview());
     }
 
@@ -549,16 +399,16 @@ private:
         if (inputs.images.contains("image") && !is_image_given(context_)) {
             source_.warn_of_unmounted_volumes(job);
         }
-        NL_TRY(job, as_deployed(std::move(job)));
+        NL_TRY(job, job_.as_deployed(std::move(job)));
         NL_TRY(const std::optional<StringMap> stored, or_empty_if_rejected(stored_values()));
         NL_TRY(const release::ValuePlan values, plan_import(job, stored.value_or(StringMap())));
         NL_TRY(std::vector<std::string> warnings, add_to_services(job, values.before));
         NL_TRY(const model::Job typed, typed_version(job));
         Value marked = job;
-        mark_changed_values(marked, {values}, before_);
+        mark_changed_values(marked, {values}, job_.before());
         NL_TRY(release::DeploymentFacts facts, gather_facts(marked, typed));
         facts.changed_values = values.stored;
-        facts.losses.running = take_inventory(before_, project(), stored);
+        facts.losses.running = take_inventory(job_.before(), project(), stored);
         facts.losses.next =
             take_inventory(job, project(), stored ? std::optional(values.after) : std::nullopt);
         if (is_dry_run() && !context_.on("no-build")) {
@@ -579,21 +429,21 @@ private:
         release::DeploymentFacts out{
             .request = request_,
             .namespace_ = api_.settings().namespace_,
-            .registered = registered(),
+            .registered = job_.registered(),
             .has_compose_services = project() != nullptr && typed.type == "service",
             .written_image_volumes = written_volumes_,
             .promoted_over = carried_.promoted_over
         };
         if (out.has_compose_services) {
             const ReleaseCandidate candidate{
-                *project(), job, before_, source_.generated() == nullptr, directory_
+                *project(), job, job_.before(), source_.generated() == nullptr, directory_
             };
             NL_TRY(out.release, gather_release_facts(api_, candidate, context_.env().now()));
             out.room = [this, candidate](const release::Adjustments& adjustments) {
                 return gather_room_facts(api_, candidate, adjustments);
             };
         } else if (is_dry_run() || !written_volumes_.empty()) {
-            NL_TRY(out.release, gather_changes(api_, job, before_));
+            NL_TRY(out.release, gather_changes(api_, job, job_.before()));
         }
         for (const Doc task : project() != nullptr ? tasks_of_job(job) : std::vector<Doc>()) {
             const std::string name = task["Name"].text();
@@ -604,10 +454,10 @@ private:
         }
         out.losses.is_compose = project() != nullptr && source_.generated() != nullptr;
         out.losses.has_files = [this](const release::MountedData& data) {
-            return data.is_created ? for_display(volume_has_files(api_, id_, data.source))
+            return data.is_created ? for_display(volume_has_files(api_, job_.id(), data.source))
                                    : std::nullopt;
         };
-        NL_TRY(out.postgres, find_postgres_data(context_, api_, typed, registered()));
+        NL_TRY(out.postgres, find_postgres_data(context_, api_, typed, job_.registered()));
         NL_TRY(out.database_volumes, find_database_volumes(api_, typed));
         return out;
     }
@@ -618,7 +468,7 @@ private:
         if (project() == nullptr) {
             return std::nullopt;
         }
-        NL_TRY(StringMap items, read_job_secrets(api_, id_));
+        NL_TRY(StringMap items, read_job_secrets(api_, job_.id()));
         return std::optional(std::move(items));
     }
 
@@ -630,25 +480,25 @@ private:
         if (local.items.empty()) {
             return release::ValuePlan{.before = stored, .after = stored};
         }
-        return release::plan_values(id_, stored, local, before_.is_null());
+        return release::plan_values(job_.id(), stored, local, job_.before().is_null());
     }
 
     Result<std::vector<std::string>> add_to_services(Value& job, const StringMap& stored) {
         if (project() == nullptr) {
             if (source_.has_generation_record()) {
-                keep_service_additions(job, before_);
+                keep_service_additions(job, job_.before());
             }
             return std::vector<std::string>();
         }
-        std::vector<std::string> notes = add_overrides(job, *project(), before_, stored);
-        NL_TRY(std::vector<std::string> gpus, add_free_gpus(api_, job, *project(), before_));
+        std::vector<std::string> notes = add_overrides(job, *project(), job_.before(), stored);
+        NL_TRY(std::vector<std::string> gpus, add_free_gpus(api_, job, *project(), job_.before()));
         std::ranges::move(gpus, std::back_inserter(notes));
         return notes;
     }
 
     Result<Value> job_with_images(const VersionInputs& inputs) {
         NL_TRY(Value job, source_.parse(inputs.images));
-        label_with_commit(job, inputs.images, inputs.commit, before_);
+        label_with_commit(job, inputs.images, inputs.commit, job_.before());
         pin_images(job, inputs.pins);
         if (!promoted_.is_null()) {
             for (const std::string& warning :
@@ -656,11 +506,11 @@ private:
                 context_.warn_last(warning);
             }
         } else if (!environment().empty()) {
-            label_with_build_arguments(job, inputs.build_arguments, before_);
+            label_with_build_arguments(job, inputs.build_arguments, job_.before());
         }
         NL_TRY(carried_, carry_over(job, inputs));
         take_images(job, promoted_, carried_.promoted_images);
-        take_images(job, before_, carried_.kept_images);
+        take_images(job, job_.before(), carried_.kept_images);
         set_counts(job, carried_.counts);
         return job;
     }
@@ -669,16 +519,16 @@ private:
         NL_TRY(const model::Job typed, typed_version(job.value()));
         NL_TRY(const auto promoted, typed_registered_job(promoted_));
         release::CarryFacts facts{
-            .registered = is_preview() ? nullptr : registered(),
+            .registered = is_preview() ? nullptr : job_.registered(),
             .promoted = promoted ? &*promoted : nullptr,
             .is_compose = project() != nullptr,
             .built_tasks = inputs.built_tasks
         };
-        if (registered_ && request_.is_generated) {
-            NL_TRY(facts.scaled_groups, find_scaled_groups(api_, *registered_));
+        if (job_.registered() != nullptr && request_.is_generated) {
+            NL_TRY(facts.scaled_groups, find_scaled_groups(api_, *job_.registered()));
         }
         if (!facts.scaled_groups.empty()) {
-            NL_TRY(const std::string source, registered_source(api_, before_));
+            NL_TRY(const std::string source, registered_source(api_, job_.before()));
             facts.formerly_counted_groups = release::outline_job_file(source).counted_groups;
         }
         for (const Doc group : job["TaskGroups"].list()) {
@@ -690,7 +540,7 @@ private:
     }
 
     Result<LocalValues> local_values(Doc job) const {
-        return source_.local_values(name_, job, before_.is_null());
+        return source_.local_values(job_.name(), job, job_.before().is_null());
     }
 
     // ---- applying
@@ -703,14 +553,14 @@ private:
         release::Environment meanwhile = version.plan.record;
         meanwhile.promoted_over.insert_range(record_.environment(environment()).promoted_over);
         store_record(meanwhile);
-        NL_TRY_VOID(record_taken_over_counts(api_, id_, carried_.taken_over_counts));
+        NL_TRY_VOID(record_taken_over_counts(api_, job_.id(), carried_.taken_over_counts));
         NL_TRY_VOID(store_secrets_if_allowed(version.job));
-        mark_changed_values(version.job, values_, before_);
+        mark_changed_values(version.job, values_, job_.before());
         for (const release::Step& step : version.plan.steps) {
             if (step.kind == release::Step::Kind::StartDatabase) {
-                NL_TRY_VOID(
-                    start_database(context_, api_, directory_, name_, version.job, step.subject)
-                );
+                NL_TRY_VOID(start_database(
+                    context_, api_, directory_, job_.name(), version.job, step.subject
+                ));
             } else if (step.kind == release::Step::Kind::RunReleaseCommand) {
                 NL_TRY_VOID(run_release_command_if_new(version.job));
             }
@@ -718,7 +568,7 @@ private:
         NL_TRY_VOID(submitter.submit(std::move(version.job), inputs.images, values_.after));
         store_record(version.plan.record);
         if (version.plan.outcome != release::DeploymentPlan::Outcome::Unchanged &&
-            !before_.is_null()) {
+            !job_.before().is_null()) {
             warn_of_moved_ports(version.plan.adjustments.preferred_nodes);
         }
         return {};
@@ -728,7 +578,7 @@ private:
     void store_record(const release::Environment& next) {
         const auto change = [&](release::Project& record) {
             if (is_preview()) {
-                record.add_preview(id_);
+                record.add_preview(job_.id());
             } else if (!environment().empty() || next != record.environment("")) {
                 record.environments[environment()] = next;
             }
@@ -738,7 +588,7 @@ private:
         if (record_ == before) {
             return;
         }
-        const auto stored = update_project(api_, project_name(), change);
+        const auto stored = update_project(api_, job_.project_name(), change);
         if (!stored && !next.promoted_over.empty()) {
             context_.warn_last(
                 "A deployment without -from will undo this promotion: " + stored.error().message
@@ -755,10 +605,10 @@ private:
             generated[name] = generate_secret();
         }
         if (!generated.empty()) {
-            NL_TRY_VOID(add_job_secrets(context_, api_, id_, generated));
+            NL_TRY_VOID(add_job_secrets(context_, api_, job_.id(), generated));
         }
         if (!local.items.empty()) {
-            NL_TRY(values_, import_values(context_, api_, id_, local, before_));
+            NL_TRY(values_, import_values(context_, api_, job_.id(), local, job_.before()));
         }
         return {};
     }
@@ -766,13 +616,14 @@ private:
     /// A token that may only submit jobs can deploy once the secrets exist.
     Result<void> store_secrets_if_allowed(Doc job) {
         auto stored = store_secrets(job);
-        if (stored || before_.is_null() || source_.is_new_file() ||
+        if (stored || job_.before().is_null() || source_.is_new_file() ||
             stored.error().code != ErrorCode::PermissionDenied) {
             return stored;
         }
         if (project() != nullptr) {
             context_.ui().warn(fmt::format(
-                "This token cannot read nomad/jobs/{}, so the stored values stay as they are.", id_
+                "This token cannot read nomad/jobs/{}, so the stored values stay as they are.",
+                job_.id()
             ));
         }
         return {};
@@ -782,11 +633,13 @@ private:
         // The plan also rejects an invalid job before the release command changes any data.
         NL_TRY_OR(
             const Value plan,
-            api_.put({"job", id_, "plan"}, {}, Value::Map{{"Job", job.value()}, {"Diff", true}}),
+            api_.put(
+                {"job", job_.id(), "plan"}, {}, Value::Map{{"Job", job.value()}, {"Diff", true}}
+            ),
             "cannot deploy the job in {}",
             source_.file().name
         );
-        NL_TRY(const auto running, running_version(api_, id_));
+        NL_TRY(const auto running, running_version(api_, job_.id()));
         const bool is_current = Doc(plan)["Diff"]["Type"].text() == "None" && running;
         return is_current ? Result<void>()
                           : run_release_command(
@@ -798,7 +651,7 @@ private:
         if (preferred.empty()) {
             return;
         }
-        for (const auto& [group, node] : for_display(nodes_of_groups(api_, id_))) {
+        for (const auto& [group, node] : for_display(nodes_of_groups(api_, job_.id()))) {
             if (preferred.contains(group) && preferred.at(group) != node) {
                 context_.ui().warn(fmt::format(
                     "The fixed ports of {} are on node {}, and not on {}.",
@@ -822,7 +675,7 @@ private:
         }
         NL_TRY_VOID(source_.check_only_the_port());
         NL_TRY(Value job, job_with_images(inputs));
-        NL_TRY(job, as_deployed(std::move(job)));
+        NL_TRY(job, job_.as_deployed(std::move(job)));
         return submitter.submit(std::move(job), inputs.images, values_.after);
     }
 
@@ -830,21 +683,14 @@ private:
     Api& api_;
     const std::string directory_;
     ProjectJobFile source_;
+    JobIdentity job_{context_, api_, directory_, source_};
     ValueImport values_;
     release::Project record_;
     release::Request request_;
     release::CarriedOver carried_;
     std::vector<release::WrittenImageVolume> written_volumes_;
-    /// The job's name in the file, and the registered ID. They differ for a preview.
-    std::string name_;
-    std::string id_;
-    /// The job before this deployment; null if it is new.
-    Value before_;
-    std::optional<model::Job> registered_;
     /// The version whose images -from takes, or null.
     Value promoted_;
-    /// The type of the check of the running version, if the job file was generated again.
-    std::string running_check_;
 };
 
 }  // namespace
