@@ -22,7 +22,9 @@ namespace nl::backup {
 namespace {
 
 /// A listing must fit into one of the task's log files.
-constexpr std::size_t kListingBytesMax = 900U << 10;
+constexpr std::size_t kListingBytesMax = std::size_t{model::kListingLogMb - 1} << 20;
+/// The task has little memory, so the table is printed in parts.
+constexpr std::size_t kListedRowsAtOnce = 10'000;
 constexpr std::size_t kListedColumnsBytes = 60;
 constexpr std::size_t kListingReadBytes = 64U << 10;
 /// An export waits this long for its download, plus the time that it takes at this rate.
@@ -179,7 +181,17 @@ Result<void> list_files(
     const std::string& path = session.permit.order.path;
     std::vector<Row> rows{{"Mode", "Owner", "Size", "Modified", "Path"}};
     std::size_t bytes = 0;
+    std::size_t count = 0;
     bool is_cut_off = false;
+    const auto print_rows = [&] {
+        const std::string table = session.host.table(rows);
+        if (count < rows.size()) {
+            session.host.line("Backup {}\n{}", backup_title(session, snapshot.backup), table);
+        } else if (rows.size() > 1) {
+            session.host.line("{}", std::string_view(table).substr(table.find('\n') + 1));
+        }
+        rows.resize(1);
+    };
     const auto add = [&](const ListedFile& file) -> Result<void> {
         if (!is_within_path(file.path, path) || is_cut_off) {
             return {};
@@ -198,6 +210,9 @@ Result<void> list_files(
              session.host.time(file.time),
              name + (is_directory ? "/" : "")}
         );
+        if (++count % kListedRowsAtOnce == 0) {
+            print_rows();
+        }
         bytes += kListedColumnsBytes + name.size();
         is_cut_off = bytes > kListingBytesMax;
         return is_cut_off ? fail(ErrorCode::TooLarge, "the listing is too long") : Result<void>();
@@ -209,16 +224,13 @@ Result<void> list_files(
     if (!is_cut_off) {
         NL_TRY_VOID(read);
     }
-    if (rows.size() == 1 && !path.empty()) {
+    if (count == 0 && !path.empty()) {
         return missing_path(session, snapshot.backup);
     }
-    session.host.line(
-        "Backup {}\n{}", backup_title(session, snapshot.backup), session.host.table(rows)
-    );
+    print_rows();
     if (is_cut_off) {
         return failure(
-            "only the first {} entries are listed: choose a directory or a file with -path",
-            rows.size() - 1
+            "only the first {} entries are listed: choose a directory or a file with -path", count
         );
     }
     return {};

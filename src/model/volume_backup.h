@@ -42,6 +42,8 @@ inline constexpr std::string_view kScrubBackups = "scrub";
 inline constexpr std::string_view kListFiles = "files";
 inline constexpr std::string_view kRestorePath = "restore-path";
 inline constexpr std::string_view kExportPath = "export";
+/// The size of the log file into which a backup's files are listed. It holds about two million.
+inline constexpr int kListingLogMb = 256;
 
 // Values of BackupPlan::database and BackupPermit::database.
 inline constexpr std::string_view kPostgres = "postgres";

@@ -53,7 +53,11 @@ Value backup_group(
         {"Identity", ValueMap{{"Env", true}}},
         {"KillTimeout", kBackupKillTimeout.ns},
         {"Resources", ValueMap{{"CPU", 1}, {"MemoryMB", kBackupTaskMegabytes}}},
-        {"LogConfig", ValueMap{{"MaxFiles", 2}, {"MaxFileSizeMB", 1}}},
+        {"LogConfig",
+         ValueMap{
+             {"MaxFiles", 2},
+             {"MaxFileSizeMB", order.action == model::kListFiles ? model::kListingLogMb : 1}
+         }},
     };
     ValueMap group{
         {"Name", order.action},
