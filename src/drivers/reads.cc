@@ -6,6 +6,7 @@
 #include "drivers/logs/log_seek.h"
 #include "io/unique_fd.h"
 #include "model/deleted_logs.h"
+#include "model/runs/sequence_files.h"
 #include "protocol/node_calls.h"
 #include "protocol/output_calls.h"
 #include "protocol/port_calls.h"
@@ -587,7 +588,7 @@ Result<void> Reads::follow_file(Call& call) {
 Result<void> Reads::follow_logs(Call& call) {
     const protocol::CallRequest& r = call.request;
     if (r.task.empty() || r.task.find('/') != std::string::npos ||
-        (r.log_type != "stdout" && r.log_type != "stderr")) {
+        (r.log_type != "stdout" && r.log_type != "stderr" && r.log_type != model::kPassedLogType)) {
         return fail(
             ErrorCode::InvalidArgument, "a task name and a log type of \"stdout\" or \"stderr\" are required"
         );

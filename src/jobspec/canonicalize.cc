@@ -4,6 +4,7 @@
 #include "jobspec/admit.h"
 #include "jobspec/shape.h"
 #include "model/job/published_delay.h"
+#include "model/runs/stored_inputs.h"
 
 #include <algorithm>
 
@@ -352,6 +353,8 @@ void canonicalize_group(TaskGroupSpec& group, const JobSpec& job) {
     }
     if (const Value::List* items = group.each.as_list()) {
         group.count = static_cast<std::int64_t>(items->size());
+    } else if (const std::int64_t stored = model::stored_inputs_count(group.each); stored > 0) {
+        group.count = stored;
     }
     if (group.scaling) {
         fill(group.scaling->enabled, true);

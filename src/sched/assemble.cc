@@ -92,6 +92,7 @@ void Assembly::place(const PlaceRequest& request, Placed placed) {
     p.group = group_number(*request.job, request.group);
     positions_.push_back(placed.position);
     p.name_index = request.name_index;
+    p.sequence_length = request.sequence_length;
     p.score = placed.score;
     p.canary = request.canary;
     p.resources = std::move(placed.resources);
@@ -124,7 +125,7 @@ void Assembly::fail_more(const std::string& group, std::int64_t count) {
 
 void Assembly::fail(const PlaceRequest& request, const model::AllocMetric& reason) {
     const std::string group(request.group);
-    ++eval_.queued_allocations[group];
+    eval_.queued_allocations[group] += std::max(request.sequence_length, 1U);
     const auto at = eval_.failed_tg_allocs.find(group);
     if (at != eval_.failed_tg_allocs.end()) {
         ++at->second.coalesced_failures;

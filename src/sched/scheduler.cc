@@ -10,6 +10,7 @@
 #include "sched/rebalance.h"
 #include "sched/reconcile/failure_limit.h"
 #include "sched/reconcile/gang.h"
+#include "sched/reconcile/item_sequences.h"
 #include "sched/reconcile/reconcile.h"
 #include "sched/system.h"
 #include "sched/turn.h"
@@ -158,12 +159,17 @@ CountPass run_count_pass(
     std::vector<std::uint32_t> settled;
     auto allocs = existing_allocs(in.snapshot, in.now, [&](const state::AllocVisitor& add) {
         const auto add_if_needed = [&](const state::AllocView& alloc) {
+            if (array != nullptr && state::version_of_job(alloc.job()) == state::version_of_job(*job) &&
+                add_sequence_items(alloc, *array, settled)) {
+                return;
+            }
             if (!is_sparse || !alloc.client_terminal() || running.contains(alloc.task_group())) {
                 add(alloc);
             }
         };
         if (skips_settled) {
-            settled = state::visit_unsettled_allocs(in.snapshot, *job, add_if_needed);
+            const auto unread = state::visit_unsettled_allocs(in.snapshot, *job, add_if_needed);
+            settled.append_range(unread);
         } else {
             state::visit_allocs_of_job(
                 in.snapshot, in.eval.namespace_, in.eval.job_id, add_if_needed
@@ -203,7 +209,8 @@ CountPass run_count_pass(
          .settled_items = settled,
          .max_parallel = is_array ? default_item_limit(in.snapshot, *job, allocs) : 0,
          .capacity = is_array ? item_capacity(in.snapshot, job->task_groups[0]) : 0,
-         .is_halted = is_array && has_reached_failure_limit(in.snapshot, *job)}
+         .is_halted = is_array && has_reached_failure_limit(in.snapshot, *job),
+         .sequence_length = array != nullptr ? sequence_length(in.snapshot, *job) : 1}
     );
     if (const auto older = older_versions_placed(changes, job.get()); !older.empty()) {
         placer.emplace(in, *job, rng, older);

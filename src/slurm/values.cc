@@ -21,7 +21,7 @@ constexpr std::int64_t kDay = 24 * kHour;
 constexpr std::int64_t kSecondsMax = 36'500 * kDay;
 constexpr std::int64_t kMegabytesMax = std::int64_t{1} << 40;
 constexpr std::size_t kHostsMax = 10'000;
-constexpr std::size_t kReferencedItemsMax = 100 * kArrayItemsMax;
+constexpr std::size_t kReferencedItemsMax = kArrayItemsMax;
 constexpr std::int64_t kWarningSecondsMax = 65'535;
 
 /// In the order of their numbers on Linux, from 1.

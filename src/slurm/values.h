@@ -12,7 +12,7 @@
 
 namespace nl::slurm {
 
-inline constexpr std::size_t kArrayItemsMax = 10'000;
+inline constexpr std::size_t kArrayItemsMax = 1'000'000;
 inline constexpr std::int64_t kArrayIndexMax = 4'000'000;
 
 /// Reads at most 15 decimal digits.

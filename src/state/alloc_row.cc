@@ -271,6 +271,9 @@ model::Allocation AllocView::for_node() const {
     alloc.preempted_by_allocation = more.preempted_by_allocation;
     alloc.signing_key_id = more.signing_key_id;
     alloc.rollout = more.rollout;
+    if (open_sequence() != nullptr) {
+        alloc.sequence = more.sequence;
+    }
     alloc.create_index = create_index();
     alloc.modify_index = modify_index();
     alloc.alloc_modify_index = alloc_modify_index();

@@ -83,6 +83,7 @@ struct AllocDetails {
     std::string signing_key_id{};
     Box<model::AllocRollout> rollout{};
     Box<model::AllocReplacement> replacement{};
+    Box<model::ItemSequence> sequence{};
 
     NL_FIELDS(
         AllocDetails,
@@ -101,7 +102,8 @@ struct AllocDetails {
         (13, preempted_by_allocation),
         (14, signing_key_id),
         (15, rollout),
-        (16, replacement)
+        (16, replacement),
+        (17, sequence)
     )
 };
 
@@ -179,6 +181,15 @@ public:
     const std::string& task_group() const { return group().name; }
     /// The N of "job.group[N]".
     std::uint32_t name_index() const { return row_->name_index; }
+    /// Returns its sequence of items while that may still move it to another index, or else null.
+    const model::ItemSequence* open_sequence() const {
+        const model::ItemSequence* sequence = details().sequence.get();
+        return sequence != nullptr && !sequence->is_closed ? sequence : nullptr;
+    }
+    /// The number of items before name_index() that have passed in its sequence.
+    std::uint32_t passed_items() const {
+        return details().sequence ? name_index() - details().sequence->first : 0;
+    }
     std::string name() const;
 
     model::AllocDesiredStatus desired_status() const { return row_->desired; }

@@ -22,7 +22,8 @@ inline bool is_settled_item(const AllocView& alloc) {
         return false;
     }
     const AllocDetails& details = alloc.details();
-    return details.previous_allocation.is_nil() && details.next_allocation.is_nil() &&
+    return !details.sequence && details.previous_allocation.is_nil() &&
+           details.next_allocation.is_nil() &&
            !details.desired_transition.force_reschedule.value_or(false);
 }
 

@@ -45,4 +45,9 @@ inline bool has_planned_drains(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 15;
 }
 
+/// Level 15: a job may have stored inputs, and an allocation a sequence of items.
+inline bool has_large_arrays(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 15;
+}
+
 }  // namespace nl::state

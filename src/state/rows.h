@@ -7,6 +7,7 @@
 #include "model/job/job_records.h"
 #include "model/operator.h"
 #include "model/runs/item_record.h"
+#include "model/runs/stored_inputs.h"
 #include "model/runs/team_settings.h"
 #include "model/variable.h"
 #include "state/alloc_row.h"
@@ -33,6 +34,17 @@ struct JobVersionRow {
     Index submitted{};
 
     NL_FIELDS(JobVersionRow, (1, job), (2, reused), (3, submitted))
+};
+
+/// Kept while a version of the job names it.
+struct InputsRow {
+    std::string namespace_{};
+    std::string job_id{};
+    /// See model::stored_inputs_id().
+    std::string id{};
+    model::StoredInputs inputs{};
+
+    NL_FIELDS(InputsRow, (1, namespace_), (2, job_id), (3, id), (4, inputs))
 };
 
 struct ScalingEventsRow {

@@ -210,6 +210,12 @@ using EventsById =
     ByTexts<ScalingEventsRow, &ScalingEventsRow::namespace_, &ScalingEventsRow::job_id>;
 using ScalingEventsTable = Table<ScalingEventsRow, EventsById>;
 
+struct InputsById {
+    using Key = TextKey;
+    static Key key(const InputsRow& row) { return {row.namespace_, row.job_id, row.id}; }
+};
+using InputsTable = Table<InputsRow, InputsById>;
+
 struct VariableByPath {
     using Key = TextKey;
     static Key key(const VariableRow& row) { return {row.meta.namespace_, row.meta.path, {}}; }
@@ -336,6 +342,8 @@ inline constexpr auto kNetworkTable = static_cast<TableId>(180);
 inline constexpr auto kStickyDiskTable = static_cast<TableId>(165);
 /// Changes together with the allocations, and as records expire.
 inline constexpr auto kItemTable = static_cast<TableId>(190);
+/// Changes only together with the jobs.
+inline constexpr auto kInputsTable = static_cast<TableId>(200);
 
 /// Tables of one row.
 template <class Row>
@@ -400,6 +408,7 @@ struct Tables {
     NetworkTable network;
     StickyDiskTable sticky_disks;
     ItemTable items;
+    InputsTable inputs;
 
     /// Made from the rows above, never stored.
     Columns columns;
@@ -407,6 +416,8 @@ struct Tables {
     NamespaceUseTable namespace_uses;
     DeviceUseTable device_uses;
     DeviceDemandTable device_demands;
+    /// The total size of the item records' `passed` lists.
+    std::size_t passed_items{};
 };
 
 /// Calls `visitor(TableId, table)` for every stored table.
@@ -452,6 +463,7 @@ void visit_tables(AnyTables& t, Visitor&& visitor) {
     visitor(kNetworkTable, t.network);
     visitor(kStickyDiskTable, t.sticky_disks);
     visitor(kItemTable, t.items);
+    visitor(kInputsTable, t.inputs);
 }
 
 /// What a published state is: its tables, and how many handles of it are held.

@@ -195,6 +195,7 @@ constexpr auto kAddition = std::to_array<Field>({
 constexpr auto kInternal = std::to_array<Field>({
     {"Allocation", "gang_env"},
     {"Allocation", "item_restarts"},
+    {"Allocation", "sequence"},
     {"CSIVolume", "kept"},
     {"Deployment", "may_recover"},
     {"DeploymentStatusUpdate", "may_recover"},

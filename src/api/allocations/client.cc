@@ -2,6 +2,7 @@
 // the allocation's node over its session; its items come back as they are made.
 #include "api/allocations/byte_stream.h"
 #include "api/allocations/kept_logs.h"
+#include "api/allocations/passed_output.h"
 #include "api/handling/body.h"
 #include "api/handling/json_text.h"
 #include "api/handling/params.h"
@@ -340,7 +341,32 @@ std::optional<Response> read_log_params(const Request& request, CallRequest& ask
     return std::nullopt;
 }
 
+Outcome passed_item_logs(
+    const Request& request, const model::SequencePlace& place, const Context& context
+) {
+    CallRequest asked;
+    bool plain = false;
+    if (std::optional<Response> mistake = read_log_params(request, asked, plain)) {
+        return std::move(*mistake);
+    }
+    const std::string alloc = place.alloc.str();
+    const CallRequest whole = passed_log_request(place.alloc, asked.task);
+    Stream stream = std::get<Stream>(frames(WaitNode{}, plain, false));
+    stream.machine =
+        passed_item_stream(place.position, std::move(asked), std::move(stream.machine));
+    if (collected_alloc_id(alloc, context)) {
+        return stream_retained_logs(alloc, whole, std::nullopt, std::move(stream), context);
+    }
+    NL_TRY(auto call, alloc_call(CallMethod::Logs, alloc, context));
+    call.request = whole;
+    stream.source = std::move(call);
+    return stream;
+}
+
 Outcome logs(const Request& request, const PathValues& path, const Context& context) {
+    if (const auto place = model::sequence_place(Uuid::parse(path[0]).value_or(Uuid{}))) {
+        return passed_item_logs(request, *place, context);
+    }
     bool plain = false;
     // Nodes keep logs longer than the servers know of their allocations.
     if (const std::optional<Uuid> forgotten = collected_alloc_id(path[0], context)) {

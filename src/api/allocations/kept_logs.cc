@@ -123,6 +123,23 @@ public:
     explicit RetainedLogList(std::vector<Uuid> nodes)
         : nodes_(std::move(nodes)), open_(nodes_.size()) {}
 
+    /// To its readers, a passed item looks like an allocation that was garbage-collected.
+    static std::string of_passed_item(const state::AllocView& alloc, std::uint32_t position) {
+        protocol::KeptLogs logs;
+        logs.alloc_id = model::item_id({alloc.id(), position});
+        logs.namespace_ = alloc.namespace_();
+        logs.job_id = alloc.job_id();
+        logs.task_group = alloc.task_group();
+        logs.name = fmt::format(
+            "{}.{}[{}]", logs.job_id, logs.task_group, alloc.details().sequence->first + position
+        );
+        logs.tasks = {alloc.group().tasks.front().name};
+        logs.ended = WallTime{alloc.modify_time()};
+        RetainedLogList list({});
+        list.found_.emplace_back(alloc.node_id(), std::move(logs));
+        return list.text();
+    }
+
     StreamStep on(const StreamInput& input, const Context& context) override {
         if (std::holds_alternative<Opened>(input)) {
             deadline_ = context.now + kRetainedLogsTimeout;
@@ -185,6 +202,12 @@ Outcome list_kept_logs(const Request& request, const PathValues&, const Context&
     const std::string job = text_param(request, "job");
     if (prefix.empty() == job.empty()) {
         return text_response(400, "must provide either prefix (an allocation ID prefix) or job");
+    }
+    const auto place = model::sequence_place(Uuid::parse(prefix).value_or(Uuid{}));
+    if (const auto alloc = place ? context.state.alloc(place->alloc) : std::nullopt;
+        alloc && place->position < alloc->passed_items() &&
+        may_read_logs(context, alloc->namespace_())) {
+        return json_response(RetainedLogList::of_passed_item(*alloc, place->position));
     }
     std::vector<Uuid> nodes = nodes_with_retained_logs(context);
     if (nodes.empty()) {

@@ -377,8 +377,9 @@ private:
     }
 
     std::optional<std::string> alloc_namespace() const {
-        const auto id = Uuid::parse(first());
-        const auto alloc = id ? context_.state.alloc(*id) : std::nullopt;
+        const Uuid id = Uuid::parse(first()).value_or(Uuid{});
+        const auto place = model::sequence_place(id);
+        const auto alloc = context_.state.alloc(place ? place->alloc : id);
         return alloc ? std::optional(std::string(alloc->namespace_())) : std::nullopt;
     }
     std::optional<std::string> eval_namespace() const {

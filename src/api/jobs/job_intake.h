@@ -42,6 +42,8 @@ struct JobRequest {
     bool keep_results = false;
     /// What `deploy` has imported for this version (api/jobs/version_values.h).
     StringMap values{};
+    /// The inputs that the job's `each` names, unless they are stored already.
+    Value inputs{};
     NL_FIELDS(
         JobRequest,
         (1, job),
@@ -59,7 +61,8 @@ struct JobRequest {
         (13, environment),
         (14, hold),
         (15, keep_results),
-        (16, values)
+        (16, values),
+        (17, inputs)
     )
 };
 

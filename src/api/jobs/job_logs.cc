@@ -1,6 +1,7 @@
 // Streams the logs of all of a job's tasks in one response. Nomad's routes need one connection per
 // task and stream, which exceeds browser limits.
 #include "api/allocations/kept_logs.h"
+#include "api/allocations/passed_output.h"
 #include "api/handling/job_launches.h"
 #include "api/handling/json_text.h"
 #include "api/handling/params.h"
@@ -9,6 +10,7 @@
 #include "api/status.h"
 #include "expr/pattern_adapter.h"
 #include "model/log_position.h"
+#include "model/runs/sequence_files.h"
 #include "model/runs/submitter.h"
 #include "protocol/node_calls.h"
 #include "state/queries/items.h"
@@ -54,6 +56,9 @@ struct JobLogsQuery {
     std::string job_id;
     /// Nil selects all allocations.
     Uuid alloc;
+    /// If `alloc` was given as the ID of a passed item: its position, or any if `whole_sequence`.
+    std::optional<std::uint32_t> passed;
+    bool whole_sequence = false;
     /// Leaves out the allocations that have completed within their time limits.
     bool only_unsuccessful = false;
     std::string group;
@@ -76,7 +81,7 @@ struct TaskOutput {
     Uuid node;
     std::string task;
     std::string type;
-    /// Set only for garbage-collected allocations.
+    /// Set only for garbage-collected allocations, and for sequences.
     std::string group{};
     std::size_t group_tasks = 0;
     model::LogPosition position{};
@@ -88,6 +93,10 @@ struct TaskOutput {
     bool is_last_attempt{};
     /// The start of a line that a search has not seen the end of.
     std::string unfinished{};
+    /// Of the log of passed items: the start of an output whose end has not arrived.
+    Bytes unread{};
+    /// Set for an item of a sequence, whose allocation's name may be that of another item.
+    std::optional<std::uint32_t> index{};
 
     auto key() const { return std::tie(alloc, task, type); }
 };
@@ -98,6 +107,21 @@ bool has_completed_in_time(const AllocView& alloc) {
            !state::is_complete_by_timeout(alloc);
 }
 
+/// Returns the types of an allocation's logs that have what is requested.
+std::vector<const char*> log_types(const JobLogsQuery& requested, bool has_passed_items) {
+    std::vector<const char*> out;
+    if (has_passed_items && !requested.only_unsuccessful &&
+        (requested.alloc.is_nil() || requested.passed)) {
+        out.push_back(model::kPassedLogType);
+    }
+    for (const char* type : {"stdout", "stderr"}) {
+        if (!requested.passed && (requested.type.empty() || requested.type == type)) {
+            out.push_back(type);
+        }
+    }
+    return out;
+}
+
 /// Returns the streams of started tasks, newest allocations first. The result exceeds
 /// the limits if there are more streams than they allow.
 std::vector<TaskOutput> outputs_of(const Context& c, const JobLogsQuery& requested) {
@@ -106,6 +130,7 @@ std::vector<TaskOutput> outputs_of(const Context& c, const JobLogsQuery& request
     for (const AllocView alloc : c.state.allocs_of_job(requested.namespace_, requested.job_id)) {
         if ((job == nullptr || alloc.job().create_index == job->create_index) &&
             !(requested.only_unsuccessful && has_completed_in_time(alloc)) &&
+            (alloc.open_sequence() == nullptr || alloc.client_terminal()) &&
             (requested.alloc.is_nil() || requested.alloc == alloc.id()) &&
             (requested.group.empty() || requested.group == alloc.task_group())) {
             allocs.push_back(alloc);
@@ -123,10 +148,13 @@ std::vector<TaskOutput> outputs_of(const Context& c, const JobLogsQuery& request
             if (state.started_at.is_zero() || (!requested.task.empty() && requested.task != task)) {
                 continue;
             }
-            for (const char* type : {"stdout", "stderr"}) {
-                if (requested.type.empty() || requested.type == type) {
-                    const bool is_gone = state::is_hidden_from_its_node(c.state, alloc);
-                    out.push_back({alloc.id(), is_gone ? Uuid{} : alloc.node_id(), task, type});
+            for (const char* type : log_types(requested, alloc.passed_items() > 0)) {
+                const bool is_gone = state::is_hidden_from_its_node(c.state, alloc);
+                out.push_back({alloc.id(), is_gone ? Uuid{} : alloc.node_id(), task, type});
+                if (alloc.details().sequence) {
+                    out.back().group = alloc.task_group();
+                    out.back().group_tasks = 1;
+                    out.back().index = alloc.name_index();
                 }
             }
         }
@@ -134,19 +162,27 @@ std::vector<TaskOutput> outputs_of(const Context& c, const JobLogsQuery& request
     return out;
 }
 
+protocol::CallRequest request_for(const TaskOutput& output, const JobLogsQuery& requested) {
+    protocol::CallRequest out;
+    out.method = protocol::CallMethod::Logs;
+    out.alloc_id = output.alloc;
+    out.task = output.task;
+    out.log_type = output.type;
+    out.origin = requested.origin;
+    out.offset = requested.offset;
+    out.follow = requested.follow;
+    out.since = requested.since;
+    out.tail_lines = requested.tail_lines;
+    out.timestamps = requested.timestamps;
+    return out;
+}
+
 NodeSource call_for(const TaskOutput& output, const JobLogsQuery& requested) {
     NodeSource call;
     call.node = output.node;
-    call.request.method = protocol::CallMethod::Logs;
-    call.request.alloc_id = output.alloc;
-    call.request.task = output.task;
-    call.request.log_type = output.type;
-    call.request.origin = requested.origin;
-    call.request.offset = requested.offset;
-    call.request.follow = requested.follow;
-    call.request.since = requested.since;
-    call.request.tail_lines = requested.tail_lines;
-    call.request.timestamps = requested.timestamps;
+    call.request = output.type == model::kPassedLogType
+                       ? passed_log_request(output.alloc, output.task)
+                       : request_for(output, requested);
     call.patience = kNodePatience;
     return call;
 }
@@ -200,12 +236,13 @@ public:
             log_nodes_pending_ -= log_nodes_pending_ > 0 ? 1 : 0;
         } else if (ended != nullptr) {
             --open_;
-            step.bytes = matching_lines(ended->call, "", true);
+            step.bytes = matching_lines(outputs_[ended->call], "", true);
+            outputs_[ended->call].unread.shrink_to_fit();
             const bool is_reported = outputs_[ended->call].failed_at.has_value();
             const bool resumes = !ended->result && plan_resumption(ended->call, context);
             if (!ended->result && !(resumes && is_reported)) {
                 step.bytes += line(
-                    ended->call,
+                    outputs_[ended->call],
                     fmt::format(",\"Error\":{}", json_quote(ended->result.error().message))
                 );
             }
@@ -319,9 +356,8 @@ private:
         }
         const Uuid node = outputs_[item.call].node;
         for (const std::string& task : kept->tasks) {
-            for (const char* type : {"stdout", "stderr"}) {
-                if ((query_.task.empty() || query_.task == task) &&
-                    (query_.type.empty() || query_.type == type)) {
+            for (const char* type : log_types(query_, model::is_sequence_alloc(kept->alloc_id))) {
+                if (query_.task.empty() || query_.task == task) {
                     enqueue({kept->alloc_id, node, task, type, kept->task_group, kept->tasks.size()}
                     );
                 }
@@ -342,10 +378,9 @@ private:
         return alloc && !alloc->client_terminal();
     }
 
-    std::string line(std::size_t call, std::string_view rest) const {
-        const TaskOutput& output = outputs_[call];
+    static std::string line(const TaskOutput& output, std::string_view rest) {
         return fmt::format(
-            "{{\"AllocID\":\"{}\",\"Task\":{},\"Type\":\"{}\"{}{}}}\n",
+            "{{\"AllocID\":\"{}\",\"Task\":{},\"Type\":\"{}\"{}{}{}}}\n",
             output.alloc.str(),
             json_quote(output.task),
             output.type,
@@ -355,19 +390,20 @@ private:
                                        json_quote(output.group),
                                        output.group_tasks
                                    ),
+            output.index ? fmt::format(",\"Index\":{}", *output.index) : "",
             rest
         );
     }
 
     /// Returns a frame with the lines that `data` completes and that match, or "" if there are
     /// none.
-    std::string matching_lines(std::size_t call, std::string_view data, bool is_last) {
-        const std::string text = std::exchange(outputs_[call].unfinished, {}).append(data);
+    std::string matching_lines(TaskOutput& output, std::string_view data, bool is_last) const {
+        const std::string text = std::exchange(output.unfinished, {}).append(data);
         std::string found;
         for (std::string_view rest = text; !rest.empty();) {
             const std::string_view one = rest.substr(0, rest.find('\n'));
             if (one.size() == rest.size() && !is_last && one.size() < kSearchedLineBytesMax) {
-                outputs_[call].unfinished = one;
+                output.unfinished = one;
                 break;
             }
             if (query_.matches(one)) {
@@ -376,7 +412,7 @@ private:
             rest.remove_prefix(std::min(rest.size(), one.size() + 1));
         }
         return found.empty() ? ""
-                             : line(call, fmt::format(",\"Data\":\"{}\"", base64_encode(found)));
+                             : line(output, fmt::format(",\"Data\":\"{}\"", base64_encode(found)));
     }
 
     void take(const Item& item, StreamStep& step) {
@@ -394,28 +430,59 @@ private:
             return;
         }
         frame->data.erase(0, repeated);
+        step.bytes = output.type == model::kPassedLogType ? passed_lines(output, frame->data)
+                                                          : frame_line(output, *frame, false);
+    }
+
+    /// Splits the log of a sequence into the outputs of its items.
+    std::string passed_lines(TaskOutput& log, std::string_view data) const {
+        std::string out;
+        std::string_view rest = log.unread.append(data);
+        while (const auto passed = take_passed_output(rest)) {
+            if ((!query_.type.empty() && query_.type != passed->type) ||
+                (query_.passed && !query_.whole_sequence && query_.passed != passed->position)) {
+                continue;
+            }
+            TaskOutput item{
+                model::item_id({log.alloc, passed->position}),
+                log.node,
+                log.task,
+                std::string(passed->type),
+                log.group,
+                1
+            };
+            item.index = passed->index;
+            const protocol::FileFrame frame =
+                passed->frame(request_for(item, log.is_later ? later_ : query_));
+            out += frame.data.empty() ? "" : frame_line(item, frame, true);
+        }
+        log.unread.erase(0, log.unread.size() - rest.size());
+        return out;
+    }
+
+    std::string frame_line(TaskOutput& output, const protocol::FileFrame& frame, bool is_last)
+        const {
         if (query_.matches) {
-            step.bytes = matching_lines(item.call, frame->data, false);
-            return;
+            return matching_lines(output, frame.data, is_last);
         }
         std::string rest;
-        if (!frame->data.empty()) {
-            rest += fmt::format(",\"Data\":\"{}\"", base64_encode(frame->data));
+        if (!frame.data.empty()) {
+            rest += fmt::format(",\"Data\":\"{}\"", base64_encode(frame.data));
         }
-        if (!frame->file.empty()) {
-            rest += fmt::format(",\"File\":{}", json_quote(frame->file));
+        if (!frame.file.empty()) {
+            rest += fmt::format(",\"File\":{}", json_quote(frame.file));
         }
-        if (frame->offset != 0) {
-            rest += fmt::format(",\"Offset\":{}", frame->offset);
+        if (frame.offset != 0) {
+            rest += fmt::format(",\"Offset\":{}", frame.offset);
         }
-        if (!frame->file_event.empty()) {
-            rest += fmt::format(",\"FileEvent\":{}", json_quote(frame->file_event));
+        if (!frame.file_event.empty()) {
+            rest += fmt::format(",\"FileEvent\":{}", json_quote(frame.file_event));
         }
-        if (!frame->time.is_zero()) {
-            rest += fmt::format(",\"Time\":{}", frame->time.unix_ns);
+        if (!frame.time.is_zero()) {
+            rest += fmt::format(",\"Time\":{}", frame.time.unix_ns);
         }
         // An empty frame is a heartbeat from the node.
-        step.bytes = rest.empty() ? "" : line(item.call, rest);
+        return rest.empty() ? "" : line(output, rest);
     }
 
     void follow_new_tasks(const Context& context) {
@@ -493,7 +560,11 @@ Result<JobLogsQuery> parse_job_logs_query(const Request& request, const PathValu
         if (!id) {
             return refuse(fmt::format("alloc must be a full allocation ID, got \"{}\"", alloc));
         }
-        out.alloc = *id;
+        const auto place = model::sequence_place(*id);
+        out.alloc = place ? place->alloc : *id;
+        out.passed = place.transform([](const auto& one) { return one.position; });
+        NL_TRY(const auto whole, bool_param(request, "sequence"));
+        out.whole_sequence = whole.value_or(false);
     }
     if (const std::string search = text_param(request, "search"); !search.empty()) {
         if (std::string problem = expr::pattern_error(search); !problem.empty()) {
@@ -581,7 +652,7 @@ constexpr Route kJobLogRoutes[] = {
       "/v1/job/{id*}/logs",
       Where::Leader,
       "ns:read-logs|ns:read-fs",
-      "follow alloc group task type origin offset since lines timestamps search"},
+      "follow alloc sequence group task type origin offset since lines timestamps search"},
      "Stream the logs of all of a job's tasks.",
      job_logs},
 };

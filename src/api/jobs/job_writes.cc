@@ -227,6 +227,10 @@ Outcome register_with_volumes(
     if (body.hold) {
         NL_TRY_VOID(prepare_hold(job, context));
     }
+    if (!body.inputs.is_null()) {
+        NL_TRY(command.inputs, wire::from_value<model::StoredInputs>(body.inputs));
+    }
+    NL_TRY_VOID(check_named_inputs(job, command.inputs.get(), context));
     if (!body.environment.empty()) {
         const auto retry = [request, path, decisions](const Context& now) {
             return register_once(request, path, now, decisions);

@@ -7,6 +7,7 @@
 #include "state/commands/array_changes.h"
 #include "state/commands/job.h"
 #include "state/commands/job_amendment.h"
+#include "state/queries/items.h"
 
 #include <algorithm>
 #include <utility>
@@ -48,11 +49,11 @@ Value plan_resume(const model::Job& job, const model::Job* old, const Context& c
             const model::Run* run = snapshot.run_of_version(*old);
             const model::RunStep* step =
                 run != nullptr ? snapshot.run_step(run->id, group.name) : nullptr;
-            const Value::List* inputs = group.each.as_list();
-            if (inputs == nullptr && !group.each.is_null() && step != nullptr) {
+            model::Inputs inputs = state::inputs_of(snapshot.tables(), next, group);
+            if (!inputs && !group.each.is_null() && step != nullptr) {
                 inputs = step->items.as_list();
             }
-            kept_items += std::ssize(server::resumable_items(
+            kept_items += model::count_reused_items(server::resumable_items(
                 snapshot, next, group, inputs, !graph[i].next.empty(), context.wall
             ));
         }

@@ -12,6 +12,7 @@
 #include "policy/variable_items.h"
 #include "server/runs/predecessors.h"
 #include "state/commands/records.h"
+#include "state/features.h"
 #include "state/queries/continued_work.h"
 #include "wire/json.h"
 
@@ -246,6 +247,26 @@ void drop_default_disk(model::Job& job) {
     if (disk && disk->size_mb == kDefaultDiskMb) {
         disk->size_mb = 0;
     }
+}
+
+Result<void> check_named_inputs(
+    const model::Job& job, const model::StoredInputs* given, const Context& context
+) {
+    if (given == nullptr) {
+        return {};
+    }
+    if (!state::has_large_arrays(context.state)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "an array can have only {} inputs until the upgrade is final: {}",
+            model::kListedInputsMax,
+            state::kRaiseLevelAdvice
+        );
+    }
+    if (job.task_groups.size() != 1 || job.task_groups[0].each != model::each_of(*given)) {
+        return fail(ErrorCode::InvalidArgument, "the job's each does not name the given Inputs");
+    }
+    return model::check_stored_inputs(*given);
 }
 
 Result<void> check_may_submit_here(const Context& context) {

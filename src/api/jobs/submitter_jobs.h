@@ -3,6 +3,7 @@
 
 #include "api/context.h"
 #include "api/outcome.h"
+#include "model/runs/stored_inputs.h"
 #include "state/rows.h"
 
 #include <functional>
@@ -37,5 +38,10 @@ Result<void> keep_array_results(model::Job& job, const model::Job* resumed);
 /// Removes the default reservation of disk from a new job that runs as its submitter. Its items
 /// write to the user's directory, and a node with a full disk takes no work anyway.
 void drop_default_disk(model::Job& job);
+
+/// Checks that `given`, which may be null, are the stored inputs that the job names.
+Result<void> check_named_inputs(
+    const model::Job& job, const model::StoredInputs* given, const Context& context
+);
 
 }  // namespace nl::api

@@ -25,7 +25,9 @@ struct ChosenItems {
     std::vector<server::JobItem> items;
 };
 
-Result<std::set<std::uint32_t>> named_item_indexes(const Value& body, const model::Job& job) {
+Result<std::set<std::uint32_t>> named_item_indexes(
+    const Value& body, const model::Job& job, const model::Inputs& inputs
+) {
     const model::TaskGroup& group = job.task_groups.front();
     const auto list_of = [&](std::string_view name) {
         const Value* found = member(body, name);
@@ -44,26 +46,31 @@ Result<std::set<std::uint32_t>> named_item_indexes(const Value& body, const mode
         }
         out.insert(static_cast<std::uint32_t>(*index));
     }
-    std::map<std::string, std::vector<std::uint32_t>> by_input;
-    const Value::List* inputs = group.each.as_list();
-    for (std::uint32_t i = 0; inputs != nullptr && i < inputs->size(); ++i) {
-        const std::string* text = inputs->at(i).as_string();
-        by_input[text != nullptr ? *text : state::input_text(inputs, i)].push_back(i);
-    }
+    std::map<std::string, bool> is_found;
     for (const Value& one : list_of("Inputs")) {
         if (one.as_string() == nullptr) {
             return fail(ErrorCode::InvalidArgument, "Inputs must be a list of strings");
         }
-        const auto found = by_input.find(*one.as_string());
-        if (found == by_input.end()) {
+        is_found[*one.as_string()] = false;
+    }
+    for (std::uint32_t i = 0; !is_found.empty() && i < inputs.size(); ++i) {
+        const std::string* text = inputs.at(i).as_string();
+        if (const auto named =
+                is_found.find(text != nullptr ? *text : state::input_text(inputs, i));
+            named != is_found.end()) {
+            named->second = true;
+            out.insert(i);
+        }
+    }
+    for (const auto& [input, exists] : is_found) {
+        if (!exists) {
             return fail(
                 ErrorCode::InvalidArgument,
                 "job \"{}\" has no item with the input \"{}\"",
                 job.id,
-                *one.as_string()
+                input
             );
         }
-        out.insert(found->second.begin(), found->second.end());
     }
     if (out.empty()) {
         return fail(ErrorCode::InvalidArgument, "the request must list Inputs or Indexes");
@@ -81,7 +88,7 @@ Result<ChosenItems> choose_items(
     ChosenItems out{.job = server::launched_version(context.state, current), .items = {}};
     const model::Job& job = *out.job;
     if (job.type != "batch" || !is_scheduled(job) || job.gang || job.task_groups.size() != 1 ||
-        (needs_array && job.task_groups.front().each.as_list() == nullptr)) {
+        (needs_array && !state::inputs_of(context.state.tables(), job, job.task_groups.front()))) {
         return fail(
             ErrorCode::InvalidArgument,
             "job \"{}\" is not an array with one list of inputs, so it can only be stopped as a "
@@ -90,14 +97,16 @@ Result<ChosenItems> choose_items(
         );
     }
     NL_TRY(const Value body, body_object(request));
-    NL_TRY(const auto indexes, named_item_indexes(body, job));
+    server::ItemPage page;
+    NL_TRY(
+        page.indexes,
+        named_item_indexes(
+            body, job, state::inputs_of(context.state.tables(), job, job.task_groups.front())
+        )
+    );
     const bool is_over = current->stop || current->status == "dead";
-    server::JobItems all = server::job_items(context.state, job, is_over, server::ListedItems::All);
-    for (server::JobItem& item : all.items) {
-        if (indexes.contains(static_cast<std::uint32_t>(item.index))) {
-            out.items.push_back(std::move(item));
-        }
-    }
+    out.items =
+        server::job_items(context.state, job, is_over, server::ListedItems::All, page).items;
     return out;
 }
 
@@ -139,7 +148,10 @@ std::optional<commands::RunControl> cancellation_in_earlier_run(
         const model::Run* run =
             is_earlier && !alloc.terminal() ? context.state.run_of_version(alloc.job()) : nullptr;
         if (run == nullptr || (out && out->run != run->id) ||
-            !inputs.contains(state::input_text(alloc.group().each.as_list(), alloc.name_index()))) {
+            !inputs.contains(state::input_text(
+                state::inputs_of(context.state.tables(), alloc.job(), alloc.group()),
+                alloc.name_index()
+            ))) {
             continue;
         }
         if (!out) {

@@ -6,49 +6,57 @@
 #include "model/answers/item_responses.h"
 #include "model/runs/submission.h"
 #include "server/runs/earlier_results.h"
+#include "state/queries/item_attempts.h"
 #include "state/queries/items.h"
 #include "wire/json.h"
 
+#include <deque>
 #include <map>
+#include <ranges>
 
 namespace nl::api {
 namespace {
 
-/// Returns the input that owns the files which a command may have named after each index.
-std::map<std::uint32_t, std::string> inputs_by_index(
-    const model::Job& job, const state::Snapshot& snapshot
+/// For each input, returns the index whose files it owns, or -1. A command may have named its files
+/// after its index.
+std::vector<std::int64_t> last_indexes_of(
+    const model::Inputs& inputs, const model::Job& job, const state::Snapshot& snapshot
 ) {
-    std::map<std::uint32_t, std::string> out;
-    for (const model::ItemRecord& record :
-         state::item_records(snapshot.tables(), job.namespace_, job.id)) {
+    std::vector<std::optional<std::string_view>> owners;
+    const auto owner_of = [&](std::uint32_t index) -> auto& {
+        owners.resize(std::max(owners.size(), index + std::size_t{1}));
+        return owners[index];
+    };
+    for (const state::ItemAttempt attempt :
+         state::item_attempts(state::item_records(snapshot.tables(), job.namespace_, job.id))) {
+        const model::ItemRecord& record = *attempt.record;
         if (record.group->job_create_index != job.create_index) {
             continue;
         }
         if (record.outcome == model::ItemOutcome::Succeeded) {
-            out[record.index] = record.input;
+            owner_of(attempt.index) = attempt.input();
         } else if (!record.started.is_zero()) {
-            out.erase(record.index);
+            owner_of(attempt.index).reset();
         }
     }
+    std::deque<std::string> running;
     for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
         if (alloc.job().create_index == job.create_index && !alloc.terminal()) {
-            out[alloc.name_index()] =
-                state::input_text(alloc.group().each.as_list(), alloc.name_index());
+            const model::Inputs own =
+                state::inputs_of(snapshot.tables(), alloc.job(), alloc.group());
+            owner_of(alloc.name_index()) =
+                running.emplace_back(state::input_text(own, alloc.name_index()));
         }
     }
-    return out;
-}
-
-std::vector<std::int64_t> last_indexes_of(
-    const Value::List& inputs, const model::Job& job, const state::Snapshot& snapshot
-) {
-    std::multimap<std::string, std::int64_t> indexes;
-    for (const auto& [index, input] : inputs_by_index(job, snapshot)) {
-        indexes.emplace(input, index);
+    std::multimap<std::string_view, std::uint32_t> indexes;
+    for (std::uint32_t index = 0; index < owners.size(); ++index) {
+        if (const auto owner = owners[index]) {
+            indexes.emplace(*owner, index);
+        }
     }
     std::vector<std::int64_t> out(inputs.size(), -1);
     for (std::uint32_t position = 0; position < inputs.size(); ++position) {
-        const std::string input = state::input_text(&inputs, position);
+        const std::string input = state::input_text(inputs, position);
         if (const auto same = indexes.lower_bound(input);
             same != indexes.end() && same->first == input) {
             out[position] = same->second;
@@ -58,10 +66,17 @@ std::vector<std::int64_t> last_indexes_of(
     return out;
 }
 
+struct PlannedInputs {
+    /// A list, or else the packed form of a long one.
+    Value inputs{};
+    Value stored{};
+
+    NL_FIELDS(PlannedInputs, (1, inputs), (2, stored))
+};
+
 }  // namespace
 
 Outcome plan_job_items(const Request& request, const PathValues& path, const Context& context) {
-    constexpr std::size_t kPlannedInputsMax = 10'000;
     const auto current = context.state.job(namespace_of(request), path[0]);
     if (current == nullptr) {
         return text_response(404, "job not found");
@@ -69,23 +84,37 @@ Outcome plan_job_items(const Request& request, const PathValues& path, const Con
     if (current->type != "batch" || !model::submission_of(*current).is_array) {
         return text_response(400, fmt::format("job \"{}\" has no list of inputs", current->id));
     }
-    NL_TRY(const Value body, body_object(request));
-    const Value* given = member(body, "Inputs");
-    const Value::List* inputs = given == nullptr ? nullptr : given->as_list();
-    if (inputs == nullptr || inputs->size() > kPlannedInputsMax) {
+    NL_TRY(const auto& body, read_body<PlannedInputs>(request));
+    model::Inputs inputs = body.inputs.as_list();
+    model::StoredInputs stored;
+    if (!body.stored.is_null()) {
+        NL_TRY(stored, wire::from_value<model::StoredInputs>(body.stored));
+        NL_TRY_VOID(model::check_stored_inputs(stored));
+        inputs = model::Inputs(stored);
+    } else if (!inputs || inputs.size() > model::kListedInputsMax) {
         return text_response(
-            400, fmt::format("Inputs must be a list of at most {} inputs", kPlannedInputsMax)
+            400, fmt::format("Inputs must be a list of at most {} inputs", model::kListedInputsMax)
         );
     }
     model::Job next = *current;
     ++next.version;
-    model::ItemPlan out{.last_indexes = last_indexes_of(*inputs, *current, context.state)};
+    model::ItemPlan out{.last_indexes = last_indexes_of(inputs, *current, context.state)};
     for (const model::ReusedItem& item : server::resumable_items(
              context.state, next, current->task_groups.front(), inputs, false, context.wall
          )) {
-        out.reused.push_back(item.index);
+        out.reused.append_range(std::views::iota(item.index, item.index + item.further + 1));
     }
     return json_response(wire::to_json(out));
+}
+
+Outcome read_job_inputs(const Request& request, const PathValues& path, const Context& context) {
+    const auto job = context.state.job(namespace_of(request), path[0]);
+    const model::StoredInputs* inputs =
+        job == nullptr || job->task_groups.empty()
+            ? nullptr
+            : state::stored_inputs_of(context.state.tables(), *job, job->task_groups.front());
+    return inputs != nullptr ? json_response(wire::to_json(*inputs))
+                             : text_response(404, "the job has no stored inputs");
 }
 
 }  // namespace nl::api

@@ -11,7 +11,9 @@
 #include "api/routes.h"
 #include "api/runs/recorded_runs.h"
 #include "api/runs/run_info.h"
+#include "api/runs/submissions.h"
 #include "api/status.h"
+#include "base/strings.h"
 #include "model/allocation/task_event_words.h"
 #include "model/answers/overview.h"
 #include "model/runs/steps.h"
@@ -39,6 +41,8 @@ constexpr std::string_view kPeriodicMark = "/periodic-";
 constexpr std::size_t kTimedMax = 1000;
 /// Without `since`, at most so many runs are described from their records.
 constexpr std::size_t kRecordedRunsMax = 1000;
+/// The default of job_max_count, so that only arrays with stored inputs need several pages.
+constexpr std::size_t kItemPageMax = 50'000;
 
 /// One submitted version of a job. A child job has only one.
 struct Launch {
@@ -487,7 +491,11 @@ Outcome runs(const Request& request, const PathValues&, const Context& context) 
 }
 
 Result<Look> find_items(
-    const Context& c, const std::string& ns, const std::string& id, server::ListedItems listed
+    const Context& c,
+    const std::string& ns,
+    const std::string& id,
+    server::ListedItems listed,
+    const server::ItemPage& page
 ) {
     server::JobItems items;
     if (const auto job = c.state.job(ns, id)) {
@@ -499,7 +507,19 @@ Result<Look> find_items(
             );
         }
         const Launch launch = launch_of(c, job);
-        items = server::job_items(c.state, *launch.job, job->stop || job->status == "dead", listed);
+        items = server::job_items(
+            c.state, *launch.job, job->stop || job->status == "dead", listed, page
+        );
+        // A client can complete a long input from the job, unless the job only names its inputs.
+        if (const auto* stored = launch.job->task_groups.empty()
+                                     ? nullptr
+                                     : state::stored_inputs_of(
+                                           c.state.tables(), *launch.job, launch.job->task_groups[0]
+                                       )) {
+            for (const model::Inputs inputs(*stored); model::JobItem & item : items.items) {
+                item.input = *inputs.at(static_cast<std::size_t>(item.index)).as_string();
+            }
+        }
     } else {
         std::optional<state::VersionOfJob> newest;
         for (const model::ItemRecord& record : state::item_records(c.state.tables(), ns, id)) {
@@ -510,7 +530,7 @@ Result<Look> find_items(
         if (!newest) {
             return missing(c, TableId::Jobs, "job not found");
         }
-        items = server::recorded_items(c.state, ns, id, *newest, listed);
+        items = server::recorded_items(c.state, ns, id, *newest, listed, page);
     }
     Look look;
     look.response = json_response(wire::to_json(items));
@@ -521,24 +541,56 @@ Result<Look> find_items(
     return look;
 }
 
+Result<std::uint32_t> item_position(std::string_view text) {
+    std::uint32_t out = 0;
+    const auto [end, error] = std::from_chars(text.begin(), text.end(), out);
+    if (error != std::errc() || end != text.end()) {
+        return fail(ErrorCode::InvalidArgument, "\"{}\" is not the index of an item", text);
+    }
+    return out;
+}
+
 Outcome list_items(const Request& request, const PathValues& path, const Context& context) {
     using server::ListedItems;
     const ListedItems listed = flag(request, "summary").value_or(false)  ? ListedItems::None
                                : flag(request, "failed").value_or(false) ? ListedItems::Failed
+                               : flag(request, "sample").value_or(false) ? ListedItems::Sample
                                                                          : ListedItems::All;
+    server::ItemPage page{.size = kItemPageMax};
+    if (const auto from = request.param("from")) {
+        NL_TRY(page.from, item_position(*from));
+    }
+    if (const auto indexes = request.param("indexes")) {
+        for (const std::string_view index : strings::split(*indexes, ",")) {
+            NL_TRY(const std::uint32_t position, item_position(index));
+            page.indexes.insert(position);
+        }
+    }
     return read(
         request,
         context,
-        [ns = namespace_of(request), id = path[0], listed](const Context& c, const ReadOptions&) {
-            return find_items(c, ns, id, listed);
+        [ns = namespace_of(request), id = path[0], listed, page](
+            const Context& c, const ReadOptions& options
+        ) {
+            server::ItemPage sized = page;
+            sized.size = options.per_page > 0 ? std::min<std::size_t>(options.per_page, page.size)
+                                              : page.size;
+            return find_items(c, ns, id, listed, sized);
         }
     );
 }
 
 constexpr Route kJobRunRoutes[] = {
-    {{kGet, "/v1/job/{id*}/items", Where::Server, "ns:read-job", "failed summary"},
+    {{kGet,
+      "/v1/job/{id*}/items",
+      Where::Server,
+      "ns:read-job",
+      "failed summary sample from indexes"},
      "List the items of a batch job's latest run, with their inputs, outcomes and usage.",
      list_items},
+    {{kGet, "/v1/job/{id*}/inputs", Where::Server, "ns:read-job", ""},
+     "Read the stored inputs of a large array.",
+     read_job_inputs},
     {{kGet, "/v1/runs", Where::Server, "ns:read-job", "job steps latest failed history since"},
      "List batch and workflow runs with their results, newest first.",
      runs},

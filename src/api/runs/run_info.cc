@@ -104,7 +104,8 @@ private:
         StepAllocs& counts = steps_[step];
         const model::AllocClientStatus client = alloc.client_status();
         counts.running += client == model::AllocClientStatus::Running ? 1 : 0;
-        counts.done += client == model::AllocClientStatus::Complete ? 1 : 0;
+        counts.done +=
+            alloc.passed_items() + (client == model::AllocClientStatus::Complete ? 1 : 0);
         counts.failed +=
             client == model::AllocClientStatus::Failed && alloc.details().next_allocation.is_nil()
                 ? 1

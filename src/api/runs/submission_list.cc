@@ -104,6 +104,23 @@ void add_submitted_settings(const model::Job& job, ListedSubmission& out) {
     }
 }
 
+void add_waiting(
+    std::vector<model::WaitingRange>& ranges, std::int64_t index, std::string_view input
+) {
+    std::int32_t number = 0;
+    const bool is_number = std::from_chars(input.begin(), input.end(), number).ptr == input.end();
+    const std::int64_t value = is_number ? number : 0;
+    if (!ranges.empty() && ranges.back().first + ranges.back().count == index) {
+        model::WaitingRange& last = ranges.back();
+        last.step = last.count == 1 ? value - last.first_input : last.step;
+        if (last.first_input + (last.count * last.step) == value) {
+            ++last.count;
+            return;
+        }
+    }
+    ranges.push_back({.first = index, .count = 1, .first_input = value});
+}
+
 std::optional<ListedSubmission> describe_submission(
     const state::Snapshot& snapshot,
     const std::shared_ptr<const model::Job>& current,
@@ -115,11 +132,24 @@ std::optional<ListedSubmission> describe_submission(
         return std::nullopt;
     }
     const auto job = server::launched_version(snapshot, current);
+    const model::Inputs inputs =
+        state::inputs_of(snapshot.tables(), *job, job->task_groups.front());
+    std::vector<model::WaitingRange> ranges;
+    server::ItemPage page;
+    if (inputs.is_stored()) {
+        // Only the inputs of sbatch are shown.
+        const bool has_numbers = model::submission_of(*job).labels.contains("sbatch");
+        page.on_waiting = [&, has_numbers](std::uint32_t index) {
+            add_waiting(ranges, index, has_numbers ? *inputs.at(index).as_string() : "");
+        };
+    }
     server::JobItems items = server::job_items(
         snapshot,
         *job,
         current->stop || is_dead,
-        filter.is_active_only ? server::ListedItems::Unfinished : server::ListedItems::All
+        filter.is_active_only || inputs.is_stored() ? server::ListedItems::Unfinished
+                                                    : server::ListedItems::All,
+        page
     );
     const bool has_ended = items.status != "pending" && items.status != "running";
     if (has_ended && filter.is_active_only) {
@@ -132,7 +162,9 @@ std::optional<ListedSubmission> describe_submission(
         .reason = items.reason,
         .held = items.held,
         .waits_for_dependency = items.waits_for_dependency,
-        .total = items.total
+        .total = items.total,
+        .is_paged = inputs.is_stored(),
+        .waiting_ranges = std::move(ranges)
     };
     add_submitted_settings(*job, out);
     for (server::JobItem& item : items.items) {

@@ -9,6 +9,7 @@ namespace nl::api {
 Outcome list_submissions(const Request& request, const PathValues& path, const Context& context);
 
 Outcome plan_job_items(const Request& request, const PathValues& path, const Context& context);
+Outcome read_job_inputs(const Request& request, const PathValues& path, const Context& context);
 Outcome cancel_job_items(const Request& request, const PathValues& path, const Context& context);
 Outcome requeue_job_items(const Request& request, const PathValues& path, const Context& context);
 

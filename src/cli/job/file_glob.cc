@@ -15,7 +15,7 @@ namespace nl::cli {
 namespace {
 
 constexpr std::size_t kGlobAlternativesMax = 10'000;
-constexpr std::size_t kGlobMatchesMax = 200'000;
+constexpr std::size_t kGlobMatchesMax = 1'000'000;
 
 std::unexpected<Error> malformed_glob(std::string_view problem) {
     return fail(ErrorCode::InvalidArgument, "syntax error in pattern: {}", problem);

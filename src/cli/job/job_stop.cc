@@ -2,6 +2,7 @@
 #include "cli/context.h"
 #include "cli/everyday/target.h"
 #include "cli/follow/monitor.h"
+#include "cli/requests/items.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/submission_lookup.h"
 #include "cli/runs/cancel_items.h"
@@ -116,7 +117,11 @@ Result<void> refuse_inputs(Context& context, Api& api) {
             continue;
         }
         const std::string id = Doc(stub)["ID"].text();
-        NL_TRY(const Value job, api.find_if_allowed({"job", id}, {{"namespace", Doc(stub)["Namespace"].text()}}));
+        NL_TRY(
+            Value job,
+            api.find_if_allowed({"job", id}, {{"namespace", Doc(stub)["Namespace"].text()}})
+        );
+        NL_TRY(job, word + 1 == words.end() ? Value() : with_listed_inputs(api, std::move(job)));
         const std::vector<std::string> inputs = texts(Doc(job)["TaskGroups"].at(0)["Each"].list());
         for (auto later = word + 1; later != words.end() && !inputs.empty(); ++later) {
             const bool is_input = names_input(job, *later);

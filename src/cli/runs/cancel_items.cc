@@ -2,6 +2,7 @@
 
 #include "cli/output/one_line.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/items.h"
 #include "cli/requests/wait.h"
 #include "cli/submit/read_submission.h"
 #include "model/allocation/alloc_list_stub.h"
@@ -16,6 +17,8 @@ namespace {
 /// Twice the longest grace period that a node allows by default.
 constexpr Duration kItemExitTimeout = minutes(1);
 constexpr std::size_t kCancelledInputWidth = 200;
+/// With more, the request's target would get too long, so the servers send all items.
+constexpr std::size_t kIndexesInQueryMax = 300;
 
 /// Returns the names of the allocations of earlier versions that are stopping. The items of the
 /// newest run do not show them.
@@ -40,7 +43,8 @@ Result<std::set<std::string>> exiting_in_earlier_runs(Api& api, const model::Job
 }  // namespace
 
 Result<int> cancel_named_items(const Context& context, Api& api, const std::string& job) {
-    NL_TRY_OR(const Value spec, api.find_if_allowed({"job", job}), "Error cancelling items");
+    NL_TRY_OR(Value spec, api.find_if_allowed({"job", job}), "Error cancelling items");
+    NL_TRY_OR(spec, with_listed_inputs(api, std::move(spec)), "Error cancelling items");
     std::vector<std::string> inputs;
     for (const std::string& typed : context.flags().list("item")) {
         inputs.push_back(full_input(spec, typed));
@@ -64,14 +68,15 @@ Result<int> cancel_named_items(const Context& context, Api& api, const std::stri
             exiting_earlier.contains(fmt::format("{}.{}[{}]", job, item.group, index));
         return is_stopping && (changed.contains(index) || unchanged.contains(index));
     };
+    std::vector<std::int64_t> indexes = reply.changed;
+    indexes.append_range(reply.unchanged);
+    const Query named = indexes.size() <= kIndexesInQueryMax
+                            ? Query{{"indexes", fmt::format("{}", fmt::join(indexes, ","))}}
+                            : Query();
     model::JobItems items;
     const WaitOptions options{.subject = "the cancellation", .timeout = kItemExitTimeout};
     for (Wait wait(context.env(), &api, options); wait.next_round();) {
-        NL_TRY_OR(
-            items,
-            decode_response<model::JobItems>(api.get({"job", job, "items"})),
-            "Error reading the cancelled items"
-        );
+        NL_TRY_OR(items, read_items(api, job, named), "Error reading the cancelled items");
         NL_TRY_OR(
             exiting_earlier,
             exiting_in_earlier_runs(api, items),
@@ -91,9 +96,9 @@ Result<int> cancel_named_items(const Context& context, Api& api, const std::stri
                 item.node_name
             );
             code = 1;
-        } else if (changed.contains(item.index)) {
+        } else if (changed.contains(item.index) && item.outcome != "succeeded") {
             context.line("Cancelled {}", input);
-        } else if (unchanged.contains(item.index)) {
+        } else if (changed.contains(item.index) || unchanged.contains(item.index)) {
             context.ui().warn(fmt::format("Item {} had already ended ({}).", input, item.outcome));
         }
     }

@@ -19,6 +19,12 @@ struct ItemOrder {
     std::map<std::string, Position> positions;
     /// The allocations whose items `job submit -resume` has run again.
     std::set<std::string> replaced;
+    std::uint64_t job_version{};
+    /// False if the lines are not grouped by item.
+    bool sorts{true};
+
+    /// An item that has passed in a sequence is in no list of allocations, so `replaced` lacks it.
+    bool is_replaced(const std::string& alloc) const;
 };
 
 /// The result is empty for other jobs, and if the token cannot read the job.

@@ -1,11 +1,9 @@
 // `job items` shows the outcome of each input of an array.
 
 #include "base/byte_size.h"
-#include "base/bytes.h"
-#include "base/strings.h"
 #include "cli/context.h"
 #include "cli/output/one_line.h"
-#include "cli/requests/decode.h"
+#include "cli/requests/items.h"
 #include "cli/requests/lookup.h"
 #include "cli/submit/item_errors.h"
 #include "cli/submit/submitted_job.h"
@@ -42,31 +40,6 @@ bool has_failed_attempt(const model::JobItem& item) {
            item.outcome == "out of memory";
 }
 
-/// Returns the ends of the job's logs of standard error, by allocation.
-Result<std::map<std::string, std::string>> read_error_logs(Api& api, const std::string& job) {
-    std::map<std::string, std::string> out;
-    std::string rest;
-    const Query query{
-        {"type", "stderr"},
-        {"origin", "end"},
-        {"offset", std::to_string(kErrorTailBytes)},
-        {"follow", "false"}
-    };
-    NL_TRY_VOID(api.stream({"job", job, "logs"}, query, [&](std::string_view bytes) {
-        rest += bytes;
-        const std::size_t end = rest.rfind('\n') + 1;
-        for (const std::string_view line :
-             strings::split(std::string_view(rest).substr(0, end), "\n")) {
-            const Value frame = line.empty() ? Value() : parse_json(line).value_or(Value());
-            out[Doc(frame)["AllocID"].text()] +=
-                base64_decode(Doc(frame)["Data"].text()).value_or("");
-        }
-        rest.erase(0, end);
-        return true;
-    }));
-    return out;
-}
-
 std::vector<InputOutcome> outcomes_of_items(
     const Context& context, Api& api, const SubmittedJob& job, const model::JobItems& items
 ) {
@@ -74,7 +47,14 @@ std::vector<InputOutcome> outcomes_of_items(
     const bool reads_all = std::cmp_greater(items.failed, kErrorLogsReadSinglyMax);
     std::map<std::string, std::string> logs;
     if (reads_all) {
-        auto all = read_error_logs(api, job.spec.id);
+        auto all = read_job_logs(
+            api,
+            job.spec.id,
+            {{"type", "stderr"},
+             {"origin", "end"},
+             {"offset", std::to_string(kErrorTailBytes)},
+             {"unsuccessful", "true"}}
+        );
         if (!all) {
             context.ui().warn("The errors are missing from the table: " + all.error().message);
         }
@@ -215,9 +195,7 @@ Result<int> run_job_items(Context& context, Api& api) {
     NL_TRY(const SubmittedJob job, submitted_job_of(std::move(spec)));
     NL_TRY_OR(
         const model::JobItems items,
-        decode_response<model::JobItems>(
-            api.get({"job", found.id, "items"}, context.query({{"failed", "failed"}}))
-        ),
+        read_items(api, found.id, context.query({{"failed", "failed"}})),
         "Error reading the items"
     );
     const std::vector<InputOutcome> all = outcomes_of_items(context, api, job, items);

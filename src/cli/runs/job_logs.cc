@@ -5,6 +5,7 @@
 #include "cli/everyday/target.h"
 #include "cli/output/tables.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/items.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/wait.h"
 #include "cli/runs/item_order.h"
@@ -12,6 +13,7 @@
 #include "cli/runs/since.h"
 #include "cli/submit/read_submission.h"
 #include "cli/usage/usage_errors.h"
+#include "model/allocation/alloc_list_stub.h"
 #include "model/answers/item_responses.h"
 #include "model/log_position.h"
 #include "request/remote_errors.h"
@@ -51,9 +53,12 @@ public:
         }
         return names_[allocation];
     }
-    /// Records the group of an allocation that was garbage-collected.
-    void note(const std::string& allocation, const std::string& group) {
-        if (!group.empty()) {
+    /// Records the group of an allocation that was garbage-collected, or of an item of a sequence.
+    void note(const std::string& allocation, const std::string& group, Doc index) {
+        if (!index.is_null() && !only_failed_) {
+            names_[allocation] = fmt::format("{}[{}]", group, index.integer());
+            groups_[allocation] = group;
+        } else if (!group.empty() && index.is_null()) {
             names_.try_emplace(allocation, group);
             groups_.try_emplace(allocation, group);
         }
@@ -82,31 +87,27 @@ private:
     }
 
     void load() {
-        const auto list = api_.get({"job", job_, "allocations"});
+        const auto list = decode_rows<model::AllocListStub>(api_.get({"job", job_, "allocations"}));
         if (!list) {
             note_failure(list.error());
             return;
         }
         std::map<std::string, int> copies;
-        for (const Value& value : Doc(*list).list()) {
-            const Doc alloc(value);
-            const std::string name = alloc["Name"].text();
-            copies[alloc["TaskGroup"].text()] += name.ends_with("[0]") ? 0 : 1;
+        for (const model::AllocListStub& alloc : *list) {
+            copies[alloc.task_group] += alloc.name.ends_with("[0]") ? 0 : 1;
         }
-        for (const Value& value : Doc(*list).list()) {
-            const Doc alloc(value);
-            const std::string group = alloc["TaskGroup"].text();
-            const std::string name = alloc["Name"].text();
-            const std::size_t index = name.rfind('[');
-            const std::string id = alloc["ID"].text();
+        for (const model::AllocListStub& alloc : *list) {
+            const std::string& group = alloc.task_group;
+            const std::size_t index = alloc.name.rfind('[');
+            const std::string id = alloc.id.str();
             groups_[id] = group;
             names_[id] = copies[group] == 0 || index == std::string::npos
                              ? group
-                             : group + name.substr(index);
-            if (alloc["TaskStates"].map().size() > 1) {
+                             : group + alloc.name.substr(index);
+            if (alloc.task_states.size() > 1) {
                 with_several_tasks_.insert(id);
             }
-            failed_[id] = alloc["ClientStatus"].text() == "failed";
+            failed_[id] = alloc.client_status == model::AllocClientStatus::Failed;
         }
         if (only_failed_) {
             load_failed_items(*list);
@@ -114,30 +115,39 @@ private:
     }
 
     /// Of a batch job, only the latest run counts, and its items are named by their inputs.
-    void load_failed_items(Doc allocs) {
+    void load_failed_items(const std::vector<model::AllocListStub>& allocs) {
+        std::set<std::string> names;
+        for (const model::AllocListStub& alloc : allocs) {
+            names.insert(alloc.name);
+        }
+        std::map<std::string, model::JobItem> by_name;
+        std::uint64_t version = 0;
         // Services have no items.
-        const auto answer = decode_response<model::JobItems>(api_.get({"job", job_, "items"}));
+        const auto answer = visit_item_pages(api_, job_, {}, [&](const model::JobItems& page) {
+            version = page.job_version;
+            for (const model::JobItem& item : page.items) {
+                if (const std::string name = fmt::format("{}.{}[{}]", job_, item.group, item.index);
+                    names.contains(name)) {
+                    by_name.emplace(name, item);
+                }
+            }
+        });
         if (!answer) {
             note_failure(answer.error());
             return;
         }
-        std::map<std::string, const model::JobItem*> by_name;
-        for (const model::JobItem& item : answer->items) {
-            by_name.emplace(fmt::format("{}.{}[{}]", job_, item.group, item.index), &item);
-        }
-        for (const Doc alloc : allocs.list()) {
-            const auto item = by_name.find(alloc["Name"].text());
+        for (const model::AllocListStub& alloc : allocs) {
+            const auto item = by_name.find(alloc.name);
             if (item == by_name.end()) {
                 continue;
             }
-            const std::string id = alloc["ID"].text();
+            const std::string id = alloc.id.str();
             const bool has_timed_out =
-                item->second->alloc_id.str() == id && item->second->outcome == "timed out";
-            failed_[id] = (failed_[id] || has_timed_out) &&
-                          std::cmp_equal(alloc["JobVersion"].integer(), answer->job_version);
-            const std::string& input = item->second->input;
+                item->second.alloc_id.str() == id && item->second.outcome == "timed out";
+            failed_[id] = (failed_[id] || has_timed_out) && alloc.job_version == version;
+            const std::string& input = item->second.input;
             if (!input.empty() && input.size() <= kInputLabelMax && !input.contains('\n')) {
-                names_[id] = fmt::format("{}[{}]", alloc["TaskGroup"].text(), input);
+                names_[id] = fmt::format("{}[{}]", alloc.task_group, input);
             }
         }
     }
@@ -225,7 +235,10 @@ public:
           services_(std::move(services)),
           order_(std::move(order)),
           shows_times_(shows_log_times(context)),
-          sorts_((needs_log_times(context) || !order_.positions.empty()) && !context.on("f")) {}
+          sorts_(
+              (needs_log_times(context) || (order_.sorts && !order_.positions.empty())) &&
+              !context.on("f")
+          ) {}
 
     void add_frame(Doc frame) {
         if (const std::int64_t limit = frame["StreamLimit"].integer(); limit > 0) {
@@ -236,17 +249,17 @@ public:
             ));
         }
         const std::string allocation = frame["AllocID"].text();
-        names_.note(allocation, frame["TaskGroup"].text());
+        names_.note(allocation, frame["TaskGroup"].text(), frame["Index"]);
         if (allocation.empty() || (context_.on("failed") && !names_.failed(allocation))) {
             return;
         }
-        if (order_.replaced.contains(allocation) ||
-            !is_selected(allocation, frame["Task"].text())) {
+        if (order_.is_replaced(allocation) || !is_selected(allocation, frame["Task"].text())) {
             return;
         }
         Line& partial = partial_[allocation + frame["Task"].text() + "/" + frame["Type"].text()];
         partial.source = names_.of(allocation);
-        if (const auto at = order_.positions.find(allocation); at != order_.positions.end()) {
+        if (const auto at = order_.positions.find(allocation);
+            order_.sorts && at != order_.positions.end()) {
             partial.item = at->second;
             // An item's index changes if the inputs before it do.
             if (const std::size_t index = partial.source.rfind('[');
@@ -594,7 +607,8 @@ Result<int> print_job_logs(Context& context, Api& api, std::vector<JobService> s
     if (const std::string name = context.argument(1); !name.empty()) {
         auto named = services_named(api, found->id, name);
         if (!named && !is_temporary(named.error())) {
-            NL_TRY(const Value job, api.find_if_allowed({"job", found->id}));
+            NL_TRY(Value job, api.find_if_allowed({"job", found->id}));
+            NL_TRY(job, with_listed_inputs(api, std::move(job)));
             // -item explains an unknown input better than the list of groups would.
             if (names_input(job, name) ||
                 (read_submission(job).is_array && flag_name(name).empty())) {
@@ -624,7 +638,7 @@ Result<int> print_job_logs(Context& context, Api& api, std::vector<JobService> s
         order.replaced.clear();
     }
     if (context.on("timestamps") || context.flags().given("since") || context.flags().given("n")) {
-        order.positions.clear();
+        order.sorts = false;
     }
     JobLogPrinter printer(context, names, services, std::move(order));
     const auto done = stream_job_logs(context, api, found->id, std::move(query), printer);

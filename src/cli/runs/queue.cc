@@ -216,7 +216,7 @@ Result<int> pause_array(Context& context, Api& api, const std::string& job, bool
         ends ? "resuming" : "pausing"
     );
     const model::JobItems items = for_display(decode_response<model::JobItems>(
-        ends ? Value() : api.get_for_display({"job", job, "items"})
+        ends ? Value() : api.get_for_display({"job", job, "items"}, {{"summary", "true"}})
     ));
     if (!items.status.empty() && items.waiting == 0) {
         context.ui().warn("The pause holds nothing, because no item is waiting to start.");

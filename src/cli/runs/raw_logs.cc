@@ -6,11 +6,14 @@
 #include "cli/output/one_line.h"
 #include "cli/output/tables.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/items.h"
 #include "cli/submit/item_files.h"
 #include "cli/submit/item_watcher.h"
 #include "cli/submit/read_submission.h"
+#include "model/runs/item_sequence.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 namespace nl::cli {
@@ -36,7 +39,7 @@ public:
           }) {}
 
     Result<void> print_error_files() {
-        NL_TRY(items_, watcher_.all());
+        NL_TRY(items_, read_items(api_, id_, {{"failed", "true"}}));
         std::set<std::string> printed;
         for (const model::JobItem& item : items_.items) {
             const bool has_failed = item.outcome == "failed" || item.outcome == "timed out" ||
@@ -61,7 +64,7 @@ public:
 
     /// `groups` is empty for all items.
     Result<int> run(const std::vector<std::string>& groups) {
-        NL_TRY(items_, watcher_.all());
+        NL_TRY_OR(items_, read_items(api_, id_), "Error waiting for job \"{}\"", id_);
         NL_TRY(const std::set<std::string> inputs, named_inputs());
         std::int64_t selected = 0;
         for (std::size_t position = 0; position < items_.items.size(); ++position) {
@@ -206,6 +209,42 @@ private:
         return {};
     }
 
+    Result<void> refresh_items(std::size_t from) {
+        constexpr const char* kRefreshedItems = "2000";
+        const Query query{{"from", std::to_string(from)}, {"per_page", kRefreshedItems}};
+        NL_TRY_OR(
+            auto page,
+            decode_response<model::JobItems>(api_.get({"job", id_, "items"}, query)),
+            "Error reading the job's items"
+        );
+        if (std::cmp_greater_equal(from, page.total)) {
+            return failure("job {} was replaced while its output was being printed", id_);
+        }
+        // Earlier servers send all items. A running array may have got more.
+        const std::size_t first = std::ssize(page.items) == page.total ? 0 : from;
+        items_.items.resize(
+            std::max(static_cast<std::size_t>(page.total), first + page.items.size())
+        );
+        std::ranges::move(page.items, items_.items.begin() + static_cast<std::ptrdiff_t>(first));
+        return {};
+    }
+
+    /// Reads the output of a whole sequence at once. Returns null unless it has all of the item's.
+    const std::string* passed_output(const model::JobItem& item) {
+        const auto place = model::sequence_place(item.alloc_id);
+        if (!place || stream_ != "stdout") {
+            return nullptr;
+        }
+        const std::string id = item.alloc_id.str();
+        if (std::exchange(read_sequence_, place->alloc) != place->alloc) {
+            sequence_output_ = for_display(
+                read_job_logs(api_, id_, {{"alloc", id}, {"sequence", "true"}, {"type", stream_}})
+            );
+        }
+        const std::string& output = sequence_output_[id];
+        return std::ssize(output) == item.stdout_bytes ? &output : nullptr;
+    }
+
     /// Waits for the item's end, and copies its output meanwhile. Returns nullopt if no byte has
     /// been printed, and otherwise whether all have.
     Result<std::optional<Result<void>>> follow(std::size_t position, const std::string& task) {
@@ -216,6 +255,9 @@ private:
         };
         std::unique_ptr<LogRelay> relay;
         std::string followed;
+        if (!item_at(position).has_ended()) {
+            NL_TRY_VOID(refresh_items(position));
+        }
         while (!item_at(position).has_ended()) {
             const model::JobItem item = item_at(position);
             const bool has_started = item.outcome == "running" && item.start_time != 0;
@@ -235,14 +277,7 @@ private:
                 }
             }
             NL_TRY_VOID(watcher_.next());
-            NL_TRY_OR(
-                items_,
-                decode_response<model::JobItems>(api_.get({"job", id_, "items"})),
-                "Error reading the job's items"
-            );
-            if (position >= items_.items.size()) {
-                return failure("job {} was replaced while its output was being printed", id_);
-            }
+            NL_TRY_VOID(refresh_items(position));
         }
         const Result<void> finished = relay ? relay->finish() : Result<void>();
         if (copied == 0) {
@@ -300,6 +335,10 @@ private:
         if (size == 0) {
             return {};
         }
+        if (const std::string* output = passed_output(item)) {
+            context_.env().out(*output);
+            return {};
+        }
         std::int64_t copied = 0;
         LogCursor cursor({item.alloc_id.str(), task, stream_}, size);
         NL_TRY_VOID(cursor.copy(context_.env(), api_, false, [&](std::string_view bytes) {
@@ -324,6 +363,8 @@ private:
     const bool shows_both_;
     ItemWatcher watcher_;
     model::JobItems items_;
+    Uuid read_sequence_;
+    std::map<std::string, std::string> sequence_output_;
     std::int64_t missing_{};
     std::int64_t failed_{};
     /// Standard error of the current item has been shown while it ran.
@@ -355,7 +396,10 @@ Result<int> print_raw_logs(
     if (context.on("raw") && context.on("stdout") && context.on("stderr")) {
         return failure("-raw prints one stream, so pass only one of -stdout and -stderr");
     }
-    NL_TRY_OR(const Value job, api.get({"job", id}), "Error reading job \"{}\"", id);
+    NL_TRY_OR(Value job, api.get({"job", id}), "Error reading job \"{}\"", id);
+    if (context.flags().given("item")) {
+        NL_TRY(job, with_listed_inputs(api, std::move(job)));
+    }
     if (Doc(job)["Type"].text() != "batch") {
         return failure("{} is for batch jobs; for one instance of {}, use `alloc logs`", mode, id);
     }

@@ -87,8 +87,9 @@ std::string command_in_config(const model::Submission& submission, Doc config) {
 }
 
 void show_running_inputs(const Context& context, Api& api, const std::string& id) {
-    const model::JobItems items =
-        for_display(decode_response<model::JobItems>(api.get_for_display({"job", id, "items"})));
+    const model::JobItems items = for_display(decode_response<model::JobItems>(
+        api.get_for_display({"job", id, "items"}, {{"sample", "true"}})
+    ));
     std::vector<model::JobItem> running;
     for (const model::JobItem& item : items.items) {
         if (item.outcome == "running") {

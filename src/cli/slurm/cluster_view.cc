@@ -2,6 +2,7 @@
 
 #include "base/strings.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/items.h"
 #include "model/answers/queue_responses.h"
 #include "model/answers/submission_responses.h"
 #include "model/job/resources.h"
@@ -124,6 +125,22 @@ slurm::Job readable_job(const model::ListedSubmission& row, const std::string& c
         const std::string input = i < row.waiting_inputs.size() ? row.waiting_inputs[i] : "";
         out.items.push_back(waiting_item(out, row.waiting[i], input));
     }
+    std::size_t in_ranges = 0;
+    for (const model::WaitingRange& range : row.waiting_ranges) {
+        in_ranges += static_cast<std::size_t>(range.count);
+    }
+    out.items.reserve(out.items.size() + in_ranges);
+    const bool has_indexes = out.labels.has("sbatch");
+    for (const model::WaitingRange& range : row.waiting_ranges) {
+        for (std::int64_t i = 0; i < range.count; ++i) {
+            const std::int64_t place = range.first + i;
+            out.items.push_back(
+                {.number = out.number + place,
+                 .position = place,
+                 .index = has_indexes ? range.first_input + (i * range.step) : place}
+            );
+        }
+    }
     out.reason = slurm_reason(row, out);
     return out;
 }
@@ -234,7 +251,9 @@ Result<std::vector<slurm::Job>> read_slurm_jobs(Api& api, const slurm::JobFilter
     if (!numbers.empty() && numbers.size() <= kNumbersInQueryMax) {
         query.emplace_back("number", fmt::format("{}", fmt::join(numbers, ",")));
     }
-    if (filter.states && std::ranges::none_of(*filter.states, slurm::has_ended)) {
+    const bool is_active_only =
+        filter.states && std::ranges::none_of(*filter.states, slurm::has_ended);
+    if (is_active_only) {
         query.emplace_back("active", "true");
     } else if (filter.since > 0) {
         query.emplace_back("since", to_rfc3339(WallTime{seconds(filter.since).ns}));
@@ -244,8 +263,22 @@ Result<std::vector<slurm::Job>> read_slurm_jobs(Api& api, const slurm::JobFilter
     std::vector<slurm::Job> out;
     NL_TRY(const auto submissions, decode_rows<model::ListedSubmission>(rows));
     for (const model::ListedSubmission& row : submissions) {
-        if (row.number > 0) {
-            out.push_back(readable_job(row, caller));
+        if (row.number <= 0) {
+            continue;
+        }
+        slurm::Job& job = out.emplace_back(readable_job(row, caller));
+        if (row.is_paged && !is_active_only) {
+            job.items.clear();
+            NL_TRY_VOID(visit_item_pages(
+                api,
+                row.id,
+                {{"namespace", row.namespace_}},
+                [&](const model::JobItems& page) {
+                    for (const model::JobItem& item : page.items) {
+                        job.items.push_back(listed_item(job, row, item));
+                    }
+                }
+            ));
         }
     }
     add_uids(out);

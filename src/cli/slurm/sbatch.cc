@@ -10,6 +10,7 @@
 #include "cli/slurm/slurm_commands.h"
 #include "cli/submit/here_placement.h"
 #include "cli/submit/item_session.h"
+#include "cli/submit/item_watcher.h"
 #include "cli/submit/submitter_environment.h"
 #include "io/program_lookup.h"
 #include "model/answers/item_responses.h"
@@ -311,7 +312,13 @@ Result<int> wait_for_slurm_job(
             )
         );
         if (counts.have_ended()) {
+            if (counts.total > 1 && counts.succeeded == counts.total) {
+                return 0;
+            }
             break;
+        }
+        if (counts.total > 1) {
+            wait.pace(array_refresh_pause(counts));
         }
     }
     NL_TRY(

@@ -2,6 +2,7 @@
 
 #include "base/strings.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/items.h"
 #include "cli/submit/here_placement.h"
 #include "cli/submit/item_command.h"
 #include "cli/submit/shared_directories.h"
@@ -277,6 +278,7 @@ Result<HereRequest> prepare_here_job(const Context& context, Api& api, const Her
 }
 
 Result<model::JobRegisterResponse> register_here_job(Api& api, HereRequest request) {
+    NL_TRY_VOID(move_large_inputs(request.job, request.request));
     NL_TRY_VOID(write_proof(request.proof));
     request.request["Job"] = std::move(request.job);
     return decode_response<model::JobRegisterResponse>(

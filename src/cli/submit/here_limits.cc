@@ -2,6 +2,7 @@
 
 #include "cli/output/format.h"
 #include "model/job/resources.h"
+#include "model/runs/stored_inputs.h"
 #include "model/runs/submitter.h"
 
 #include <algorithm>
@@ -122,7 +123,10 @@ std::string unreachable_parallelism(
 ) {
     const model::Task& task = group.tasks.at(0);
     const model::Resources resources = task.resources ? *task.resources : model::Resources{};
-    const std::int64_t wanted = std::min(group.max_parallel, std::ssize(Doc(group.each).list()));
+    const std::int64_t wanted = std::min(
+        group.max_parallel,
+        std::max(std::ssize(Doc(group.each).list()), model::stored_inputs_count(group.each))
+    );
     constexpr std::array kFlags{"-cpus", "-memory", "-gpus"};
     // How many items would fit if only the resource of each flag counted, and how many do.
     std::array<std::int64_t, kFlags.size()> by_flag{};

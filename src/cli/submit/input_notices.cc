@@ -2,6 +2,7 @@
 
 #include "base/shell_quote.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/items.h"
 #include "cli/requests/submission_lookup.h"
 #include "model/answers/item_responses.h"
 #include "model/runs/submitted.h"
@@ -73,7 +74,7 @@ Result<std::string> newer_predecessor(
 ) {
     NL_TRY(const auto ids, predecessor_ids(context, api, &resumed));
     for (const std::string& id : ids) {
-        NL_TRY(const auto items, decode_response<model::JobItems>(api.find({"job", id, "items"})));
+        NL_TRY(const auto items, or_empty_if_rejected(read_items(api, id)));
         if (!items.have_ended() ||
             std::ranges::any_of(items.items, [&](const model::JobItem& item) {
                 return item.end_time > ended;

@@ -5,6 +5,7 @@
 #include "base/strings.h"
 #include "cli/output/one_line.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/items.h"
 #include "io/files.h"
 #include "model/answers/job_answers.h"
 #include "model/runs/submit_marks.h"
@@ -71,7 +72,7 @@ Result<EditedInputs> find_edited_inputs(
     const std::string& id = submitted.spec.id;
     NL_TRY(auto scale, decode_response<model::JobScaleStatus>(api.get({"job", id, "scale"})));
     const Value recorded = model::input_stamps(scale.task_groups[submitted.group().name].events);
-    NL_TRY(const auto items, decode_response<model::JobItems>(api.get({"job", id, "items"})));
+    NL_TRY(const auto items, read_items(api, id));
     const bool is_here = model::runs_as_submitter(submitted.group());
     for (const model::JobItem& item : items.items) {
         const auto stamp = out.stamps.find(item.input);

@@ -6,6 +6,7 @@
 #include "cli/output/one_line.h"
 #include "hcl/user_text.h"
 #include "model/runs/item_row.h"
+#include "model/runs/stored_inputs.h"
 
 #include <algorithm>
 #include <array>
@@ -14,6 +15,7 @@
 #include <optional>
 #include <ranges>
 #include <set>
+#include <utility>
 
 namespace nl::cli {
 namespace {
@@ -24,7 +26,7 @@ constexpr std::string_view kTableSeparators = "\t,;|";
 constexpr std::size_t kTableColumnsMax = 1000;
 /// Reading stops at these limits, which leave room for comments and for a spreadsheet's empty
 /// cells.
-constexpr std::size_t kReadRowsMax = 10 * kSubmittedInputsMax;
+constexpr std::size_t kReadRowsMax = model::kStoredInputsMax + 100'000;
 constexpr std::size_t kReadColumnsMax = 16'384;
 constexpr std::size_t kTitleRowsMax = 10;
 constexpr std::size_t kQuotedCellWidth = 60;
@@ -35,6 +37,7 @@ struct SplitTable {
     std::vector<TableRow> rows{};
     std::string error{};
     bool is_too_large{};
+    std::size_t row_count{};
 
     std::size_t width() const { return rows.empty() ? 0 : rows.front().values.size(); }
     bool is_rectangular() const {
@@ -53,19 +56,19 @@ bool is_whole_number(std::string_view text) {
 }
 
 /// Follows RFC 4180. As in spreadsheets, a quote inside a value without quotes is a character.
-SplitTable split_table(std::string_view text, char separator, std::size_t line) {
+SplitTable scan_table(std::string_view text, char separator, std::size_t line, bool keeps_rows) {
     enum class Place : unsigned char { Start, Plain, Quoted, Closed };
     SplitTable out{.separator = separator};
     TableRow row{.line = line, .values = {""}};
     Place place = Place::Start;
     std::size_t quote_line = 0;
     for (std::size_t at = 0; at <= text.size(); ++at) {
-        if (out.rows.size() > kReadRowsMax || row.values.size() > kReadColumnsMax) {
+        if (out.row_count > kReadRowsMax || row.values.size() > kReadColumnsMax) {
             out.error = fmt::format(
                 "the table is too large at line {}: a job takes {} rows of {} columns, so submit "
                 "it in parts",
                 line,
-                kSubmittedInputsMax,
+                model::kStoredInputsMax,
                 kTableColumnsMax
             );
             out.is_too_large = true;
@@ -84,10 +87,13 @@ SplitTable split_table(std::string_view text, char separator, std::size_t line) 
             row.values.emplace_back();
             place = Place::Start;
         } else if (c == '\n') {
-            if (!std::ranges::all_of(row.values, is_blank_cell)) {
-                out.rows.push_back(std::move(row));
+            const bool has_value = !std::ranges::all_of(row.values, is_blank_cell);
+            out.row_count += has_value ? 1U : 0U;
+            if (has_value && keeps_rows) {
+                out.rows.push_back(row);
             }
-            row = {.line = line, .values = {""}};
+            row.line = line;
+            row.values.assign(1, "");
             place = Place::Start;
         } else if (place == Place::Closed) {
             out.error = fmt::format(
@@ -107,6 +113,16 @@ SplitTable split_table(std::string_view text, char separator, std::size_t line) 
     return out;
 }
 
+SplitTable split_table(std::string_view text, char separator, std::size_t line) {
+    // A table that is refused must not fill the memory first.
+    if (std::cmp_greater(std::ranges::count(text, '\n'), kReadRowsMax)) {
+        if (SplitTable counted = scan_table(text, separator, line, false); counted.is_too_large) {
+            return counted;
+        }
+    }
+    return scan_table(text, separator, line, true);
+}
+
 /// The header decides. Without a separator there, the table has one column, or a title.
 Result<SplitTable> split_at_separator(std::string_view text, const std::string& name) {
     constexpr std::string_view kHint = "sep=";
@@ -118,7 +134,7 @@ Result<SplitTable> split_at_separator(std::string_view text, const std::string& 
     }
     std::vector<SplitTable> all;
     for (const char separator : kTableSeparators) {
-        if (all.emplace_back(split_table(text, separator, 1)).rows.size() > kReadRowsMax) {
+        if (all.emplace_back(split_table(text, separator, 1)).row_count > kReadRowsMax) {
             return std::move(all.back());
         }
     }

@@ -13,8 +13,6 @@
 
 namespace nl::cli {
 
-inline constexpr std::size_t kSubmittedInputsMax = 10'000;
-
 struct TableRow {
     /// The line on which it starts, from 1.
     std::size_t line{};

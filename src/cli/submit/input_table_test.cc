@@ -27,10 +27,11 @@ std::string table_as_read(const std::string& text, const std::string& command = 
 
 TEST(InputTable, ReadingStopsAtTheLimits) {
     std::string rows = "a,b\n";
-    for (int row = 0; row < 200'000; ++row) {
+    for (int row = 0; row < 1'200'000; ++row) {
         rows += "1,2\n";
     }
-    EXPECT_TRUE(table_as_read(rows).contains("too large at line 100002: a job takes 10000 rows"));
+    EXPECT_TRUE(table_as_read(rows).contains("too large at line 1100002: a job takes 1000000 rows")
+    );
     EXPECT_TRUE(
         table_as_read("a" + std::string(100'000, ',') + "b\n1\n").contains("too large at line 1:")
     );

@@ -56,7 +56,8 @@ std::string last_error_line(
     std::string tail;
     if (const auto earlier = earlier_error_bytes(item, log_tail);
         earlier && !submission.stderr_file.empty() && item.exit_code != kItemExitNotStarted) {
-        const std::string input = Doc(group.each).at(static_cast<std::size_t>(item.index)).text();
+        const std::string input =
+            Doc(group.each).at(static_cast<std::size_t>(item.index)).text_or(item.input);
         const std::string path = item_file_path(submission, submission.stderr_file, item, input);
         if (!is_own_output(path)) {
             static_cast<void>(copy_item_file(

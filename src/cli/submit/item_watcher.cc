@@ -14,7 +14,7 @@ namespace {
 constexpr Duration kItemsUnreachableMax = minutes(1);
 /// An array's counts change with every item, and each read costs the servers time for every item.
 constexpr Duration kArrayRefreshPause = milliseconds(100);
-constexpr Duration kArrayRefreshPausePerItem = microseconds(100);
+constexpr Duration kArrayRefreshPausePerItem = microseconds(2);
 constexpr Duration kQueueCheckInterval = seconds(1);
 /// How long a job may be unable to fit. One that has run gets time for its node to restart.
 constexpr Duration kUnableToFitMax = seconds(5);
@@ -49,6 +49,11 @@ std::unexpected<Error> unable_to_fit(const Context& context, Api& api, const std
 
 }  // namespace
 
+Duration array_refresh_pause(const model::JobItems& counts) {
+    // The last items are watched closely, so that the command returns soon after them.
+    return std::max(kArrayRefreshPause, kArrayRefreshPausePerItem * counts.waiting);
+}
+
 ItemWatcher::ItemWatcher(
     const Context& context,
     Api& api,
@@ -75,10 +80,8 @@ Result<model::JobItems> ItemWatcher::next() {
         "Error waiting for job \"{}\"",
         job_
     );
-    if (const std::int64_t total = items.total; total > 1) {
-        // The last items are watched closely, so that the command returns soon after them.
-        const std::int64_t size = items.waiting > 0 ? total : 0;
-        wait_->pace(std::max(kArrayRefreshPause, kArrayRefreshPausePerItem * size));
+    if (items.total > 1) {
+        wait_->pace(array_refresh_pause(items));
     }
     NL_TRY_VOID(explain_wait(items));
     return items;
@@ -87,7 +90,7 @@ Result<model::JobItems> ItemWatcher::next() {
 Result<model::JobItems> ItemWatcher::all() {
     NL_TRY_OR(
         model::JobItems items,
-        decode_response<model::JobItems>(api_.get({"job", job_, "items"})),
+        decode_response<model::JobItems>(api_.get({"job", job_, "items"}, {{"sample", "true"}})),
         "Error waiting for job \"{}\"",
         job_
     );

@@ -12,6 +12,9 @@
 
 namespace nl::cli {
 
+/// Returns how long to wait before an array's counts are read again.
+Duration array_refresh_pause(const model::JobItems& counts);
+
 class ItemWatcher {
 public:
     /// `report` prints a line about the job's place in the queue.
@@ -28,7 +31,8 @@ public:
     Result<model::JobItems> next();
     /// Call it if the items that run now do not prove that the waiting ones fit a node.
     void ignore_running_items() { counts_only_new_starts_ = true; }
-    /// Returns the counts and every item, without waiting.
+    /// Returns the counts and the items, without waiting. Of a large array, it is a sample of each
+    /// outcome.
     Result<model::JobItems> all();
     /// Waits briefly for the scheduler's first decision. Errors: ResourceExhausted, as above.
     Result<void> check_placement();

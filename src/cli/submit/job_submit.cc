@@ -9,6 +9,7 @@
 #include "cli/deploy/image_packer.h"
 #include "cli/deploy/job_images.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/items.h"
 #include "cli/requests/submission_lookup.h"
 #include "cli/submit/here_job.h"
 #include "cli/submit/here_limits.h"
@@ -28,6 +29,7 @@
 #include "cli/submit/submitter_environment.h"
 #include "drivers/files/file_times.h"
 #include "model/runs/item_template.h"
+#include "model/runs/stored_inputs.h"
 #include "model/runs/submit_marks.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
@@ -229,6 +231,7 @@ Result<int> register_submitted_job(
     Value::Map stamps
 ) {
     NL_TRY_VOID(add_predecessors(context, api, job));
+    NL_TRY_VOID(move_large_inputs(job, request));
     NL_TRY(SubmittedJob submitted, submitted_job_of(std::move(job), std::move(directory)));
     request["Job"] = submitted.job;
     const model::Submission submission = model::submission_of(submitted.spec);
@@ -257,7 +260,7 @@ Result<int> register_submitted_job(
     if (!reply.warnings.empty()) {
         context.ui().warn(reply.warnings);
     }
-    if (!stamps.empty()) {
+    if (!stamps.empty() && stamps.size() <= model::kListedInputsMax) {
         model::ScalingEvent note{
             .message = "job submit recorded the sizes and times of the inputs"
         };
@@ -301,8 +304,15 @@ Result<int> submit_here(
     }
     warn_of_ignored_environment(context, added);
     NL_TRY_VOID(write_proof(here.proof));
+    // For more, the checksums would take longer than many arrays do.
+    const bool has_stamps = files.inputs.size() <= model::kListedInputsMax;
     return register_submitted_job(
-        context, api, std::move(here.job), ".", std::move(here.request), stamp_inputs(files)
+        context,
+        api,
+        std::move(here.job),
+        ".",
+        std::move(here.request),
+        has_stamps ? stamp_inputs(files) : Value::Map()
     );
 }
 
@@ -409,6 +419,9 @@ Result<SubmittedJob> read_submitted_job(
     NL_TRY(const Value entry, find_submission(context, api, typed));
     const std::string id = Doc(entry)["ID"].text_or(typed);
     NL_TRY_OR(Value found, api.get({"job", id}), "Error reading job \"{}\"", id);
+    if (context.flags().given("resume")) {
+        NL_TRY(found, with_listed_inputs(api, std::move(found)));
+    }
     NL_TRY(
         SubmittedJob out,
         submitted_job_of(std::move(found), strings::clean_path(context.text("to")))
@@ -473,7 +486,7 @@ Result<bool> is_finished_job_stale(
     if (items.total == 0 || items.succeeded < items.total) {
         return false;
     }
-    NL_TRY(items, decode_response<model::JobItems>(api.get({"job", id, "items"})));
+    NL_TRY(items, read_items(api, id));
     std::int64_t ended = 0;
     for (const model::JobItem& item : items.items) {
         ended = std::max(ended, item.end_time);

@@ -6,12 +6,15 @@
 #include "cli/output/one_line.h"
 #include "cli/output/tables.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/items.h"
 #include "cli/runs/submission_view.h"
 #include "cli/submit/input_notices.h"
 #include "cli/submit/output_files.h"
 #include "cli/submit/recorded_source.h"
 #include "model/answers/item_responses.h"
 #include "model/runs/item_row.h"
+#include "model/runs/stored_inputs.h"
+#include "wire/json.h"
 
 #include <unistd.h>
 
@@ -99,9 +102,12 @@ Result<FileSelection> selection_to_reread(const Context& context, const Submitte
 Result<model::ItemPlan> read_item_plan(
     Api& api, const std::string& id, const std::vector<std::string>& inputs
 ) {
+    const Value::List list(inputs.begin(), inputs.end());
     const Result<Value> plan = api.read_with_body(
         {"job", id, "items", "reusable"},
-        Value::Map{{"Inputs", Value::List(inputs.begin(), inputs.end())}}
+        list.size() <= model::kListedInputsMax
+            ? Value::Map{{"Inputs", list}}
+            : Value::Map{{"Stored", wire::to_value(model::pack_inputs(list))}}
     );
     NL_TRY_OR(
         model::ItemPlan out,
@@ -210,11 +216,7 @@ Result<void> announce_input_changes(
     if (changes.removed.empty()) {
         return {};
     }
-    NL_TRY_OR(
-        const model::JobItems items,
-        decode_response<model::JobItems>(api.get({"job", id, "items"})),
-        "Error reading the items"
-    );
+    NL_TRY_OR(const model::JobItems items, read_items(api, id), "Error reading the items");
     for (const model::JobItem& item : items.items) {
         if (item.outcome == "running" &&
             std::ranges::binary_search(changes.removed, static_cast<std::size_t>(item.index))) {
@@ -258,11 +260,7 @@ Result<int> print_resume_plan(
     const InputChanges planned = reread != nullptr ? reread->changes : compare_inputs(old, old);
     const std::string& id = submitted.spec.id;
     NL_TRY(const model::ItemPlan plan, read_item_plan(api, id, planned.inputs));
-    NL_TRY_OR(
-        const model::JobItems items,
-        decode_response<model::JobItems>(api.get({"job", id, "items"})),
-        "Error reading the items"
-    );
+    NL_TRY_OR(const model::JobItems items, read_items(api, id), "Error reading the items");
     // A row counts as changed if a row with the same first value is gone.
     const std::size_t columns = model::submission_of(submitted.spec).columns.size();
     const auto key = [&](const std::string& input) {

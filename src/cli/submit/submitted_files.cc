@@ -9,9 +9,11 @@
 #include "io/files.h"
 #include "model/runs/item_row.h"
 #include "model/runs/output.h"
+#include "model/runs/stored_inputs.h"
 
 #include <algorithm>
 #include <filesystem>
+#include <ranges>
 #include <set>
 
 namespace nl::cli {
@@ -133,9 +135,12 @@ Result<std::vector<std::string>> read_input_lines(const Context& context, const 
     NL_TRY_OR(std::string bytes, context.env().read_file(file), "-each-line");
     NL_TRY_OR(const std::string text, hcl::user_text(std::move(bytes), name), "-each-line");
     std::vector<std::string> out;
-    const auto lines = strings::split(text, text.contains('\n') ? "\n" : "\r");
-    for (std::size_t i = 0; i < lines.size(); ++i) {
-        const std::string_view line = strings::trim_right(lines[i], "\r");
+    for (const auto [i, bytes_of_line] :
+         text | std::views::split(text.contains('\n') ? '\n' : '\r') | std::views::enumerate) {
+        if (out.size() > model::kStoredInputsMax) {
+            break;
+        }
+        const std::string_view line = strings::trim_right(std::string_view(bytes_of_line), "\r");
         if (line.size() > kInputLineBytesMax || line.contains('\0') || !strings::is_utf8(line)) {
             return failure(
                 "line {} of {} must be UTF-8 text of at most {} bytes",
@@ -148,10 +153,8 @@ Result<std::vector<std::string>> read_input_lines(const Context& context, const 
             out.emplace_back(line);
         }
     }
-    if (out.empty() || out.size() > kSubmittedInputsMax) {
-        return failure(
-            "{} has {} inputs, but a job takes 1 to {}", name, out.size(), kSubmittedInputsMax
-        );
+    if (out.empty()) {
+        return failure("{} has no inputs", name);
     }
     return out;
 }
@@ -161,11 +164,6 @@ Result<std::vector<std::string>> check_input_values(const std::vector<std::strin
         if (value.empty() || value.size() > kInputLineBytesMax || !strings::is_utf8(value)) {
             return failure("-each-value takes UTF-8 text of 1 to {} bytes", kInputLineBytesMax);
         }
-    }
-    if (values.size() > kSubmittedInputsMax) {
-        return failure(
-            "-each-value has {} inputs, but a job takes {}", values.size(), kSubmittedInputsMax
-        );
     }
     return values;
 }
@@ -181,14 +179,6 @@ Result<void> read_input_rows(
             std::move(bytes), file == "-" ? "standard input" : file, files.source.comments
         )
     );
-    if (table.rows.size() > kSubmittedInputsMax) {
-        return failure(
-            "{} has {} rows, but a job takes {}: submit them in parts",
-            table.name,
-            table.rows.size(),
-            kSubmittedInputsMax
-        );
-    }
     std::vector<std::string> warnings;
     if (!selection.words.empty()) {
         NL_TRY(warnings, check_column_names(table, selection.words, selection.outputs));
@@ -341,13 +331,6 @@ Result<std::vector<std::string>> match_inputs(
             }
         }
     }
-    if (out.size() > kSubmittedInputsMax) {
-        return failure(
-            "-each matches {} inputs, but a job can have {}: submit them in parts",
-            out.size(),
-            kSubmittedInputsMax
-        );
-    }
     return out;
 }
 
@@ -406,6 +389,17 @@ Result<SubmittedFiles> read_inputs(const Context& context, const FileSelection& 
         NL_TRY(out.inputs, check_input_values(source.values));
     } else {
         NL_TRY(out.inputs, match_inputs(context, out.directory, source.values, selection.mode));
+    }
+    // An isolated item has an allocation, an upload and results of its own.
+    const bool is_here = selection.mode == InputMode::Here;
+    if (const std::size_t limit = is_here ? model::kStoredInputsMax : model::kListedInputsMax;
+        out.inputs.size() > limit) {
+        return failure(
+            "-{} has more than {} inputs, which is the limit of a job{}: submit them in parts",
+            source.flag,
+            limit,
+            is_here ? "" : " without -here"
+        );
     }
     return out;
 }

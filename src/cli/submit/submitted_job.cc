@@ -10,6 +10,7 @@
 #include "cli/output/tables.h"
 #include "cli/requests/connection.h"
 #include "cli/requests/decode.h"
+#include "cli/requests/items.h"
 #include "cli/requests/wait.h"
 #include "cli/submit/item_errors.h"
 #include "cli/submit/item_watcher.h"
@@ -634,9 +635,7 @@ Result<bool> discard_lost_results(const Context& context, Api& api, const Submit
         return false;
     }
     const std::string& id = submitted.spec.id;
-    NL_TRY(
-        const model::JobItems items, decode_response<model::JobItems>(api.get({"job", id, "items"}))
-    );
+    NL_TRY(const model::JobItems items, read_items(api, id));
     if (!items.have_ended()) {
         return false;
     }

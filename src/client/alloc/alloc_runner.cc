@@ -1,7 +1,7 @@
 #include "client/alloc/alloc_runner.h"
 
-#include "client/alloc/alloc_directory.h"
 #include "base/in_progress.h"
+#include "client/alloc/alloc_directory.h"
 #include "client/alloc/step_effects.h"
 #include "client/environment/step_values.h"
 #include "client/environment/task_env.h"
@@ -105,6 +105,7 @@ void AllocRunner::start(RunnerContext& c, bool previous_ran_here) {
     stopping_ =
         stopping_ || is_orphan() || alloc_->desired_status != model::AllocDesiredStatus::Run;
     if (restored_) {
+        sequence_.predates_boot = c.settings.rebooted && has_started();
         for (const auto& runner : tasks_) {
             runner->recover(c);
         }
@@ -259,6 +260,8 @@ void AllocRunner::on_files(RunnerContext& c, const env::FileDone& done) {
         release_ticket_.reset();
     } else if (values_ticket_ == done.ticket) {
         take_values(done);
+    } else if (sequence_.ticket == done.ticket) {
+        take_sequence_results(c, done);
     } else if (measuring_ticket_ == done.ticket) {
         on_measured(c, done);
     }
@@ -396,7 +399,9 @@ Instant AllocRunner::deadline() const {
         at = std::min(at, runner->deadline());
     }
     at = std::min({at, handover_.retry_due, handover_.reason_due, orphan_due_, restart_.due});
-    at = std::min({at, stop_due_, services_.checks().deadline(), limits_.deadline()});
+    at = std::min(
+        {at, stop_due_, services_.checks().deadline(), limits_.deadline(), sequence_.read_due}
+    );
     if (has_outputs_to_keep() && !has_values_to_read()) {
         at = std::min(at, outputs_.deadline());
     }
@@ -489,6 +494,7 @@ void AllocRunner::begin(RunnerContext& c, Role role) {
 
 void AllocRunner::coordinate(RunnerContext& c) {
     coordinate_network(c);
+    follow_sequence(c);
     follow_restart(c);
     const bool network_ready = network_phase_ == Network::None || network_phase_ == Network::Ready;
     const auto dead = [](const TaskRunner& runner) { return runner.dead(); };
@@ -546,6 +552,7 @@ void AllocRunner::coordinate(RunnerContext& c) {
     }
     restart_in_order(c);
     coordinate_handover(c);
+    follow_sequence(c);
     read_values(c);
     keep_outputs(c);
     if (settled() && !released_ && directory_ready_) {
@@ -739,7 +746,8 @@ bool AllocRunner::flush(RunnerContext& c) {
     // One batch of reports is on its way at a time, each a write to the servers' log. What a
     // moment's work on local files will complete is told then, and holds up nothing that others
     // wait for: the next steps of a workflow for the end of this one.
-    if (directory_ticket_ || (values_ticket_ && has_values_to_read())) {
+    if (directory_ticket_ || (values_ticket_ && has_values_to_read()) ||
+        (sequence_.ticket && terminal())) {
         return false;
     }
     return std::exchange(status_changed_, false);

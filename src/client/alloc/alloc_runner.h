@@ -6,11 +6,11 @@
 // siblings.
 
 #include "client/alloc/handover.h"
-#include "client/hooks/output_uploader.h"
 #include "client/alloc/restart_progress.h"
 #include "client/alloc/rollout_progress.h"
 #include "client/alloc/run_limits.h"
 #include "client/alloc/task_order.h"
+#include "client/hooks/output_uploader.h"
 #include "client/local_state.h"
 #include "client/runner_context.h"
 #include "client/services/alloc_services.h"
@@ -130,7 +130,9 @@ public:
     /// Every task is dead.
     bool terminal() const;
     /// Its files are needed no more, either, and its last status tells how it ended.
-    bool settled() const { return terminal() && !has_values_to_read() && !has_outputs_to_keep(); }
+    bool settled() const {
+        return terminal() && !has_values_to_read() && !has_outputs_to_keep() && !awaits_sequence();
+    }
     bool to_be_removed() const { return destroyed_ && terminal(); }
     model::AllocStatus status() const;
     /// A driver has not said yet whether it has found a task again.
@@ -321,6 +323,20 @@ private:
     void keep_outputs(RunnerContext& c);
     void say_of_outputs(RunnerContext& c, const OutputUploader::UploadEvent& news);
     OutputUploader outputs_;
+    // alloc_sequence.cc
+    /// Returns true until the node knows at which item the allocation's sequence has closed.
+    bool awaits_sequence() const { return alloc_->sequence && !sequence_.report; }
+    void follow_sequence(RunnerContext& c);
+    void take_sequence_results(RunnerContext& c, const env::FileDone& done);
+    struct SequenceProgress {
+        Box<model::SequenceReport> report;
+        std::optional<Ticket> ticket;
+        /// True if the task had ended when the pending read began.
+        bool is_final_read{};
+        bool has_asked_to_end{};
+        bool predates_boot{};
+        Instant read_due{Instant::max()};
+    } sequence_;
     bool record_changed_ = true;
     bool status_changed_ = true;
 };

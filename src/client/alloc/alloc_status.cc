@@ -26,7 +26,13 @@ model::AllocStatus AllocRunner::status() const {
         return why.empty() ? words : words + ": " + why;
     };
     using enum model::AllocClientStatus;
-    if (!values_problem_.empty()) {
+    if (alloc_->sequence) {
+        status.sequence = sequence_.report;
+    }
+    if (awaits_sequence() && terminal()) {
+        status.client_status = Running;
+        status.client_description = "Tasks are running";
+    } else if (!values_problem_.empty()) {
         status.client_status = Failed;
         status.client_description = values_problem_;
     } else if (has_outputs_to_keep()) {

@@ -58,6 +58,76 @@ void expand_item_templates(const model::ItemFacts& facts, TaskSpec& spec) {
     spec.config.erase(found);
 }
 
+/// Bounds the memory of a sequence whose command is long.
+constexpr std::size_t kSequenceBytesMax = 4U << 20;
+
+std::size_t text_bytes(const TaskSpec& spec) {
+    std::size_t out = 0;
+    for (const auto& [name, value] : spec.env) {
+        out += name.size() + value.size();
+    }
+    for (const std::string& word : text_list_at(spec.config, {"args"})) {
+        out += word.size();
+    }
+    return out;
+}
+
+/// Adds what differs among an allocation's items. `position` counts from its own item.
+void add_item(
+    const TaskHookContext& c,
+    std::uint32_t position,
+    const model::FollowingItem& item,
+    TaskSpec& spec
+) {
+    model::ItemFacts facts{
+        .node = c.node.name,
+        .job_number = static_cast<std::uint64_t>(model::submission_number(*c.alloc.job)),
+        .item_number = static_cast<std::uint64_t>(model::item_number(c.alloc)),
+        .restarts = static_cast<std::uint64_t>(item.restarts) + c.earlier_attempts
+    };
+    if (c.alloc.sequence) {
+        const std::uint32_t index = c.alloc.sequence->first + position;
+        facts.item_number = static_cast<std::uint64_t>(model::item_number(*c.alloc.job, index));
+        spec.env["NOMAD_ALLOC_INDEX"] = std::to_string(index);
+        // Scripts name their files after it.
+        spec.env["NOMAD_ALLOC_ID"] = model::item_id({c.alloc.id, position}).str();
+    }
+    const std::vector<std::string> columns = text_list_at(c.task.config, {model::kColumnsOption});
+    if (const std::string* input = item.input.as_string()) {
+        pass_item_input(*input, columns, spec);
+        facts.columns = columns.size();
+        facts.input = *input;
+    }
+    expand_item_templates(facts, spec);
+    spec.config["is_retry"] = c.tried_before || !c.alloc.previous_allocation.is_nil() ||
+                              item.restarts > 0 || c.alloc.job->version > 0;
+}
+
+/// Returns the options and variables of the items that follow the first.
+Value::List following_items(const TaskHookContext& c) {
+    Value::List out;
+    std::size_t bytes = 0;
+    for (const model::FollowingItem& item : c.alloc.sequence->following) {
+        // The launcher can replace a variable, but not remove one that only a retry has.
+        if (bytes > kSequenceBytesMax || (item.restarts > 0) != (c.alloc.item_restarts > 0)) {
+            break;
+        }
+        TaskSpec spec;
+        for (const char* option :
+             {"args", "stdin_file", "stdout_file", "stderr_file", "variables"}) {
+            if (const auto found = c.task.config.find(option); found != c.task.config.end()) {
+                spec.config.insert(*found);
+            }
+        }
+        add_item(c, static_cast<std::uint32_t>(out.size() + 1), item, spec);
+        bytes += text_bytes(spec);
+        spec.config.erase("is_retry");
+        spec.config["variables"] = ValueMap(spec.env.begin(), spec.env.end());
+        out.emplace_back(std::move(spec.config));
+    }
+    return out;
+}
+
 class SubmitterHook final : public TaskHook {
 public:
     explicit SubmitterHook(const HookInputs& in) : task_(&in.control) {}
@@ -65,6 +135,11 @@ public:
     std::string_view name() const override { return "submitter"; }
 
     HookResult prestart(TaskHookContext& c) override {
+        if (c.alloc.sequence && c.earlier_attempts > 0) {
+            // The allocation returns to the queue instead (client/alloc/alloc_sequence.cc).
+            c.wait = true;
+            return {};
+        }
         // A later version comes from a user who has resumed the job.
         const bool has_run =
             c.earlier_attempts > 0 || (c.alloc.item_restarts > 0 && c.alloc.job->version == 0);
@@ -110,26 +185,13 @@ public:
         if (c.task.resources && c.task.resources->memory_max_mb > 0) {
             c.spec.env["NOMAD_MEMORY_LIMIT"] = std::to_string(c.task.resources->memory_max_mb);
         }
-        model::ItemFacts facts{
-            .node = c.node.name,
-            .job_number = static_cast<std::uint64_t>(model::submission_number(*c.alloc.job)),
-            .item_number = static_cast<std::uint64_t>(model::item_number(c.alloc)),
-            .restarts = static_cast<std::uint64_t>(c.alloc.item_restarts) + c.earlier_attempts
-        };
-        const std::vector<std::string> columns =
-            text_list_at(c.task.config, {model::kColumnsOption});
         c.spec.config.erase(model::kColumnsOption);
-        if (const std::string* input = c.alloc.run_item.as_string()) {
-            pass_item_input(*input, columns, c.spec);
-            facts.columns = columns.size();
-            facts.input = *input;
-        }
-        expand_item_templates(facts, c.spec);
+        add_item(c, 0, {c.alloc.run_item, c.alloc.item_restarts}, c.spec);
+        c.spec.config["has_sequence"] = static_cast<bool>(c.alloc.sequence);
+        c.spec.config["following"] = c.alloc.sequence ? following_items(c) : Value::List();
         c.spec.config["time_limit_ms"] = c.group.max_run_duration.value_or(Duration{}).ms();
         c.spec.config["fails_on_background"] =
             c.alloc.job->meta.contains(model::kBackgroundFailsMeta);
-        c.spec.config["is_retry"] = c.tried_before || !c.alloc.previous_allocation.is_nil() ||
-                                    c.alloc.item_restarts > 0 || c.alloc.job->version > 0;
         return {};
     }
 

@@ -9,12 +9,12 @@
 // Invariant: the driver holds at most one instance of a task (attempt), and only in Starting,
 // Running, ShutdownDelay, Stopping, Recovering.
 
+#include "client/environment/task_env.h"
 #include "client/hooks/task_hook.h"
+#include "client/lifecycle/restart_tracker.h"
+#include "client/lifecycle/task_failures.h"
 #include "client/local_state.h"
 #include "client/runner_context.h"
-#include "client/lifecycle/restart_tracker.h"
-#include "client/environment/task_env.h"
-#include "client/lifecycle/task_failures.h"
 #include "model/allocation/allocation.h"
 #include "model/job/restart_modes.h"
 #include "protocol/node_watches.h"
@@ -166,6 +166,11 @@ public:
     /// Its services are to be offered.
     bool serving() const { return phase_ == Phase::Running && !kill_wanted_ && !restart_wanted_; }
     std::uint64_t attempt() const { return attempt_; }
+    /// Returns true if an attempt has ended, and the task would start again.
+    bool is_between_attempts() const {
+        return attempt_ > 0 && !is_start_unconfirmed_ &&
+               (phase_ == Phase::Waiting || phase_ == Phase::Setup || phase_ == Phase::Restarting);
+    }
 
     /// When files or tokens changed that wait for the allocation's turn; zero: none wait.
     WallTime waits_since() const;

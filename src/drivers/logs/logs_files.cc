@@ -1,6 +1,7 @@
 #include "drivers/logs/logs_files.h"
 
 #include "drivers/files/directory_entries.h"
+#include "model/runs/sequence_files.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -19,7 +20,8 @@ std::string_view stream_of(std::string_view name, const std::vector<std::string>
     for (const std::string& task : tasks) {
         if (name.starts_with(task)) {
             const std::string_view rest = name.substr(task.size());
-            if (rest == ".stdout" || rest == ".stderr") {
+            if (rest == ".stdout" || rest == ".stderr" ||
+                rest == std::string(".") + model::kPassedLogType) {
                 return name;
             }
         }

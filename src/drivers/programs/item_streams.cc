@@ -77,23 +77,6 @@ std::string session_mark() {
     return std::string(setting(kSession)) + ".taken";
 }
 
-/// Returns false if the stream has broken, or if `fifo` ends while it is full. -1 never ends.
-bool write_to_stream(int stream, std::string_view bytes, int fifo) {
-    while (!bytes.empty()) {
-        const ssize_t size = write(stream, bytes.data(), bytes.size());
-        if (size >= 0) {
-            bytes.remove_prefix(static_cast<std::size_t>(size));
-            continue;
-        }
-        std::array<pollfd, 2> events{{{stream, POLLOUT, 0}, {fifo, 0, 0}}};
-        if (errno != EAGAIN || poll(events.data(), events.size(), -1) < 0 ||
-            events[1].revents != 0) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /// The log gets the bytes first, so a client can continue there after those that it has received.
 [[noreturn]] void copy_output(int source, int log, int session, int fifo) {
     sigset_t all;
@@ -118,6 +101,22 @@ bool write_to_stream(int stream, std::string_view bytes, int fifo) {
 }
 
 }  // namespace
+
+bool write_to_stream(int stream, std::string_view bytes, int fifo) {
+    while (!bytes.empty()) {
+        const ssize_t size = write(stream, bytes.data(), bytes.size());
+        if (size >= 0) {
+            bytes.remove_prefix(static_cast<std::size_t>(size));
+            continue;
+        }
+        std::array<pollfd, 2> events{{{stream, POLLOUT, 0}, {fifo, 0, 0}}};
+        if (errno != EAGAIN || poll(events.data(), events.size(), -1) < 0 ||
+            events[1].revents != 0) {
+            return false;
+        }
+    }
+    return true;
+}
 
 void redirect_to_files() {
     const int in =

@@ -6,8 +6,12 @@
 #include <chrono>
 #include <ctime>
 #include <optional>
+#include <string_view>
 
 namespace nl::launcher {
+
+/// Returns false if the stream has broken, or if `fifo` ends while it is full. -1 never ends.
+bool write_to_stream(int stream, std::string_view bytes, int fifo = -1);
 
 /// Replaces the streams for which files are set. The caller must have become the submitter.
 void redirect_to_files();

@@ -5,6 +5,7 @@
 #include "drivers/programs/item_streams.h"
 #include "drivers/programs/launcher_settings.h"
 #include "drivers/programs/process_family.h"
+#include "drivers/programs/sequence_runner.h"
 #include "io/directory_identity.h"
 
 #include <dirent.h>
@@ -367,30 +368,39 @@ int launch(char** command, long (*count_oom_kills)(const char* path)) {
     // Unlike an exit code, the command itself cannot use this pipe.
     std::array<int, 2> fault_pipe{};
     require(pipe2(fault_pipe.data(), O_CLOEXEC | O_NONBLOCK) == 0, "start", command[0]);
-    const pid_t child = fork();
-    require(child >= 0, "start", command[0]);
-    // Both processes do this, so that the group exists before either continues. A group's leader
-    // could not start a session.
-    if (!session.exists()) {
-        setpgid(child, 0);
-    }
-    if (child == 0) {
-        session.adopt();
-        sigprocmask(SIG_UNBLOCK, &all, nullptr);
-        start_command(command, fault_pipe[1]);
-    }
+    const auto is_out_of_memory = [&] { return count_oom_kills(setting(kOomEvents)) > 0; };
+    SequenceRunner sequence(command, is_out_of_memory);
+    pid_t child = 0;
+    do {
+        command = sequence.begin_item();
+        child = fork();
+        require(child >= 0, "start", command[0]);
+        // Both processes do this, so that the group exists before either continues. A group's
+        // leader could not start a session.
+        if (!session.exists()) {
+            setpgid(child, 0);
+        }
+        if (child == 0) {
+            session.adopt();
+            sequence.adopt();
+            sigprocmask(SIG_UNBLOCK, &all, nullptr);
+            start_command(command, fault_pipe[1]);
+        }
+    } while (sequence.passes(child));
     session.release();
     std::vector<std::uint64_t> warning = parse_numbers(setting(kWarning));
     warning.resize(2);
     const FamilyRules rules{
+        .started = sequence.item_start(),
         .grace_period = std::chrono::milliseconds(std::strtoll(setting(kGracePeriod), nullptr, 10)),
         .warning_signal = static_cast<int>(warning[0]),
         .warning_after = [&] { return time_of_warning(std::chrono::milliseconds(warning[1])); },
-        .is_out_of_memory = [&] { return count_oom_kills(setting(kOomEvents)) > 0; },
+        .is_out_of_memory = is_out_of_memory,
         .is_abandoned = [&] { return session.is_abandoned(); }
     };
     const FamilyEnd end = supervise_family(child, rules);
     session.flush();
+    sequence.flush();
     record_fault(fault_pipe[0]);
     if (end.is_out_of_memory && has_stayed_below_memory_limit()) {
         tell_submitter("had no memory left, and killed the command below its own limit");

@@ -71,6 +71,18 @@ inline constexpr unsigned kSessionCopyBytesMax = 1U << 20;
 /// Repeated, with the parts of a script that takes the place of the command's first word.
 inline constexpr const char* kScript = "NL_SCRIPT";
 
+/// The file with the items that follow the first (model/runs/item_sequence.h). Each is a list of
+/// strings that end with a zero byte, and an empty one ends it. A string is an argument, after
+/// kArgumentMark, or else replaces a setting or a variable.
+inline constexpr const char* kSequence = "NL_SEQUENCE";
+inline constexpr char kArgumentMark = ' ';
+/// The directory of model/runs/sequence_files.h, with a slash at its end.
+inline constexpr const char* kSequenceDirectory = "NL_SEQUENCE_DIRECTORY";
+/// The path of the log of passed items, or "" if an item with output must not pass.
+inline constexpr const char* kPassedLog = "NL_PASSED_LOG";
+/// In bytes.
+inline constexpr const char* kMemoryLimit = "NL_MEMORY_LIMIT";
+
 /// Repeated, as FILE=VALUE. The command does not run unless every write succeeds.
 inline constexpr const char* kCgroupSetting = "NL_SET";
 /// The major and minor numbers of character devices to deny in a cgroup v2.

@@ -28,11 +28,6 @@ constexpr int kKillRoundsMax = 200;
 constexpr timespec kKillRoundTimeout{0, 10'000'000};
 constexpr std::size_t kNamedProcessesMax = 5;
 
-/// Daemons become this process's children, so they are found even without a cgroup.
-std::vector<pid_t> own_children() {
-    return read_process_list("/proc/thread-self/children");
-}
-
 std::string describe_processes(const std::vector<pid_t>& processes) {
     std::string out;
     for (std::size_t i = 0; i < std::min(processes.size(), kNamedProcessesMax); ++i) {
@@ -77,7 +72,7 @@ public:
 
 private:
     std::chrono::milliseconds elapsed() const {
-        return std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - started_);
+        return std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - rules_.started);
     }
 
     void warn_if_due() {
@@ -158,7 +153,6 @@ private:
 
     const pid_t command_;
     const FamilyRules& rules_;
-    const Clock::time_point started_{Clock::now()};
     std::chrono::milliseconds stopped_after_{};
     bool has_warned_{false};
     bool is_abandoned_{false};
@@ -173,6 +167,10 @@ private:
 };
 
 }  // namespace
+
+std::vector<pid_t> own_children() {
+    return read_process_list("/proc/thread-self/children");
+}
 
 FamilyEnd supervise_family(pid_t command, const FamilyRules& rules) {
     return Family(command, rules).supervise();

@@ -7,10 +7,12 @@
 #include <chrono>
 #include <functional>
 #include <string>
+#include <vector>
 
 namespace nl::launcher {
 
 struct FamilyRules {
+    std::chrono::steady_clock::time_point started{};
     std::chrono::milliseconds grace_period{};
     /// A model::targeted_signal() to send once, `warning_after` the start, or 0. That time may
     /// change.
@@ -33,6 +35,9 @@ struct FamilyEnd {
     /// The time from the start to the last stop signal, or zero.
     std::chrono::milliseconds stopped_after{};
 };
+
+/// Daemons become this process's children, so they are found even without a cgroup.
+std::vector<pid_t> own_children();
 
 /// Passes signals on to the process group of `command`, and returns once no descendant is left.
 /// Those that outlive the command get a few seconds, or after a stop signal the rest of the grace

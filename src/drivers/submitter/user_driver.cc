@@ -23,9 +23,12 @@
 #include "io/files.h"
 #include "io/log.h"
 #include "io/unique_fd.h"
+#include "model/runs/item_sequence.h"
+#include "model/runs/sequence_files.h"
 #include "model/runs/signal_target.h"
 #include "model/runs/submitter.h"
 #include "model/runs/submitter_notes.h"
+#include "supervisor/log_hold.h"
 
 #include <fcntl.h>
 #include <mntent.h>
@@ -108,6 +111,7 @@ public:
             {model::kItemCoresAttribute, has_parent_limit(tasks().cgroups()) ? "false" : "true"},
             {model::kProofsAttribute, "true"},
             {model::kItemRowsAttribute, "true"},
+            {model::kSequencesAttribute, "true"},
             {model::kSharesAttribute, group_.empty() ? "" : network_mount_points()},
         };
         std::erase_if(attributes, [](const auto& one) { return one.second.empty(); });
@@ -289,6 +293,9 @@ private:
             spec, launcher::kSession, config.has_session ? mark(task.id, "session") : ""
         );
         NL_TRY_VOID(add_item_options(config, spec));
+        if (config.has_sequence) {
+            add_sequence(task, config, spec);
+        }
         if (const std::int64_t start = logged_stdout_bytes(task.id).value_or(0); start > 0) {
             NL_TRY_VOID(io::write_file_atomic(mark(task.id, "stdout-start"), std::to_string(start))
             );
@@ -313,6 +320,37 @@ private:
         config.args.insert(config.args.begin(), config.shell.begin(), config.shell.end());
         NL_TRY_VOID(set_command("launch", config.args, spec));
         return spec;
+    }
+
+    void add_sequence(
+        const client::TaskSpec& task, const UserTaskConfig& config, supervisor::SpawnSpec& spec
+    ) const {
+        // If the file cannot be written, the launcher runs only the first item.
+        const std::string path = mark(task.id, "sequence");
+        const std::string text = sequence_file(config);
+        const io::UniqueFd file(
+            ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, S_IRUSR | S_IWUSR)
+        );
+        const bool is_written =
+            file && ::write(file.get(), text.data(), text.size()) == std::ssize(text);
+        add_launcher_setting(spec, launcher::kSequence, is_written ? path : "/dev/null");
+        add_launcher_setting(spec, launcher::kSequenceDirectory, task.logs_dir + "/../");
+        // Log forwarding reads only the task's own streams, so an item with output must be the
+        // last.
+        const bool is_forwarded =
+            io::exists(fmt::format("{}/{}/{}", alloc_dir_, task.id.alloc, supervisor::kUnsentDir));
+        add_launcher_setting(
+            spec,
+            launcher::kPassedLog,
+            is_forwarded
+                ? ""
+                : fmt::format("{}/{}.{}.0", task.logs_dir, task.id.task, model::kPassedLogType)
+        );
+        add_launcher_setting(
+            spec,
+            launcher::kMemoryLimit,
+            std::to_string(std::max(task.memory_mb, task.memory_max_mb) << 20)
+        );
     }
 
     /// Checks the user in `spec` against today's accounts, and adds a member's groups. It may

@@ -7,6 +7,8 @@
 #include "drivers/submitter/task_limits.h"
 #include "model/runs/submitter_notes.h"
 
+#include <algorithm>
+
 namespace nl::drivers {
 namespace {
 
@@ -62,6 +64,35 @@ Result<void> add_item_options(const UserTaskConfig& config, supervisor::SpawnSpe
         );
     }
     return {};
+}
+
+std::string sequence_file(const UserTaskConfig& config) {
+    std::string out;
+    for (const FollowingItemConfig& item : config.following) {
+        std::vector<std::string> entries;
+        for (const auto* words : {&config.shell, &item.args}) {
+            for (const std::string& word : *words) {
+                entries.push_back(launcher::kArgumentMark + word);
+            }
+        }
+        for (const auto& [name, value] : item.variables) {
+            entries.push_back(fmt::format("{}{}={}", launcher::kUserVariable, name, value));
+        }
+        entries.push_back(fmt::format("{}={}", launcher::kStdin, item.stdin_file));
+        entries.push_back(fmt::format("{}={}", launcher::kStdout, item.stdout_file));
+        entries.push_back(fmt::format("{}={}", launcher::kStderr, item.stderr_file));
+        // The rest of such an entry would be read as a setting. Alone, the item gets a clear error.
+        if (std::ranges::any_of(entries, [](const std::string& one) {
+                return one.contains('\0');
+            })) {
+            break;
+        }
+        for (const std::string& entry : entries) {
+            out.append(entry) += '\0';
+        }
+        out += '\0';
+    }
+    return out;
 }
 
 }  // namespace nl::drivers

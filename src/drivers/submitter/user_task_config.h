@@ -9,6 +9,23 @@
 
 namespace nl::drivers {
 
+/// What replaces the options of a sequence's first item for a later one.
+struct FollowingItemConfig {
+    std::vector<std::string> args;
+    std::string stdin_file;
+    std::string stdout_file;
+    std::string stderr_file;
+    StringMap variables;
+    NL_FIELDS(
+        FollowingItemConfig,
+        (1, args),
+        (2, stdin_file),
+        (3, stdout_file),
+        (4, stderr_file),
+        (5, variables)
+    )
+};
+
 struct UserTaskConfig {
     /// The command is `shell` followed by `args`. Only `args` has had its placeholders replaced.
     std::vector<std::string> shell;
@@ -45,6 +62,8 @@ struct UserTaskConfig {
     std::int64_t time_limit_ms{};
     bool is_retry{};
     bool fails_on_background{};
+    bool has_sequence{};
+    std::vector<FollowingItemConfig> following;
     NL_FIELDS(
         UserTaskConfig,
         (1, shell),
@@ -69,7 +88,9 @@ struct UserTaskConfig {
         (30, proof),
         (31, runs_once),
         (32, outlasts_session),
-        (33, fails_on_background)
+        (33, fails_on_background),
+        (34, has_sequence),
+        (35, following)
     )
 };
 
@@ -79,5 +100,8 @@ Result<void> add_submitter_variables(
 );
 /// Adds the files of the standard streams, the time limit and the warning signal.
 Result<void> add_item_options(const UserTaskConfig& config, supervisor::SpawnSpec& spec);
+
+/// Returns the contents of the file of launcher::kSequence.
+std::string sequence_file(const UserTaskConfig& config);
 
 }  // namespace nl::drivers

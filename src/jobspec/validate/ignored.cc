@@ -2,6 +2,7 @@
 
 #include "jobspec/admit.h"
 #include "jobspec/validate/findings.h"
+#include "model/runs/stored_inputs.h"
 
 #include <algorithm>
 
@@ -75,7 +76,9 @@ std::vector<std::string> ignored_settings(const model::JobSpec& job) {
     for (const model::TaskGroupSpec& group : job.task_groups) {
         const std::string name = group.name.value_or("");
         const Value::List* items = group.each.as_list();
-        const std::int64_t copies = items != nullptr ? static_cast<std::int64_t>(items->size()) : 1;
+        const std::int64_t copies =
+            items != nullptr ? static_cast<std::int64_t>(items->size())
+                             : std::max<std::int64_t>(model::stored_inputs_count(group.each), 1);
         if (!group.each.is_null() && group.count.value_or(copies) != copies) {
             out.add(
                 "Group {}: count has no effect with each, which runs one allocation per item",

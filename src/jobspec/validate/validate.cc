@@ -2,16 +2,17 @@
 
 #include "base/size_text.h"
 #include "expr/cron.h"
+#include "jobspec/publish_options.h"
 #include "jobspec/validate/findings.h"
 #include "jobspec/validate/mesh_warnings.h"
 #include "jobspec/validate/setting_warnings.h"
+#include "model/runs/stored_inputs.h"
+#include "model/runs/submission.h"
 
 #include <algorithm>
 #include <iterator>
 #include <map>
 #include <set>
-#include "jobspec/publish_options.h"
-#include "model/runs/submission.h"
 
 namespace nl::jobspec {
 namespace {
@@ -152,7 +153,10 @@ void check_submission(const Job& job, const ValidateOptions& options, Mistakes& 
         }
     };
     for (const TaskGroup& group : job.task_groups) {
-        total += group.count;
+        // Stored inputs have a limit of their own, unless an operator has lowered this one.
+        const bool is_exempt = model::stored_inputs_count(group.each) > 0 &&
+                               options.count_max >= ValidateOptions{}.count_max;
+        total += is_exempt ? 0 : group.count;
         for (const model::Service& s : group.services) {
             named(s, fmt::format("task group {}", group.name));
         }

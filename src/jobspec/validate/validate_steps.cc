@@ -4,6 +4,8 @@
 #include "jobspec/validate/findings.h"
 #include "jobspec/validate/validate_outputs.h"
 #include "model/runs/steps.h"
+#include "model/runs/stored_inputs.h"
+#include "model/runs/submission.h"
 #include "model/runs/submitted.h"
 
 namespace nl::jobspec {
@@ -39,7 +41,8 @@ void check_copies(const model::TaskGroup& group, const model::Job& job, Mistakes
             group.name
         );
     }
-    if (group.each.is_null() || group.each.as_list() != nullptr) {
+    if (group.each.is_null() || group.each.as_list() != nullptr ||
+        (model::stored_inputs_count(group.each) > 0 && model::runs_as_submitter(group))) {
         return;
     }
     const std::string* text = group.each.as_string();
@@ -160,7 +163,7 @@ void check_steps(const model::Job& job, Mistakes& out) {
             out.add("Task group {} is a service: reuse is valid only in batch groups", group.name);
         }
         check_copies(group, job, out);
-        allocations += group.count;
+        allocations += model::stored_inputs_count(group.each) > 0 ? 0 : group.count;
         steps.push_back({group.name, group.after, !model::runs_to_completion(job, group)});
     }
     if (allocations > kRunAllocationsMax) {

@@ -32,6 +32,8 @@ struct AllocStatus {
     /// The newest generation of the instance's sticky disk that the servers have told the node of.
     /// After a snapshot restore, it may be higher than the one that they know.
     std::uint64_t disk_generation{};
+    /// Set from the close of the allocation's sequence until the node learns that it is stored.
+    Box<SequenceReport> sequence{};
 
     NL_FIELDS(
         AllocStatus,
@@ -44,7 +46,8 @@ struct AllocStatus {
         (7, modify_time),
         (8, values),
         (9, rollout),
-        (10, disk_generation)
+        (10, disk_generation),
+        (11, sequence)
     )
 };
 

@@ -13,6 +13,7 @@
 #include "model/job/job.h"
 #include "model/job/resources.h"
 #include "model/job/task.h"
+#include "model/runs/item_sequence.h"
 
 #include <optional>
 #include <string>
@@ -226,6 +227,8 @@ struct Allocation {
     Box<AllocReplacement> replacement{};
     /// Of an item of `job submit -here`, on its node: the number of its earlier attempts.
     std::int64_t item_restarts{};
+    /// Null unless it runs a sequence of items that has not closed.
+    Box<ItemSequence> sequence{};
 
     NL_FIELDS(
         Allocation,
@@ -271,7 +274,8 @@ struct Allocation {
         (40, run_outputs),
         (41, gang_env),
         (42, replacement),
-        (43, item_restarts)
+        (43, item_restarts),
+        (44, sequence)
     )
 };
 

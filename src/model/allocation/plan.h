@@ -35,7 +35,7 @@ struct PlanGroup {
 };
 
 struct Placement {
-    /// The allocation's id is Uuid::derived(plan.id_seed, number); unique within the plan.
+    /// The allocation's id follows from it (placed_alloc_id); unique within the plan.
     std::uint32_t number{};
     /// Position in Plan::groups.
     std::uint32_t group{};
@@ -54,6 +54,8 @@ struct Placement {
     std::vector<Uuid> preempted_allocations{};
     /// It starts next to `previous_allocation` (model/allocation/replacement.h).
     bool starts_first{};
+    /// The number of items from `name_index` on that it reserves (item_sequence.h), or 0.
+    std::uint32_t sequence_length{};
 
     NL_FIELDS(
         Placement,
@@ -67,9 +69,17 @@ struct Placement {
         (8, previous_allocation),
         (9, reschedule_tracker),
         (10, preempted_allocations),
-        (11, starts_first)
+        (11, starts_first),
+        (12, sequence_length)
     )
 };
+
+/// For a Placement, or its form in the log.
+template <class AnyPlacement>
+Uuid placed_alloc_id(const Uuid& seed, const AnyPlacement& placement) {
+    const Uuid id = Uuid::derived(seed, placement.number);
+    return placement.sequence_length > 0 ? sequence_alloc_id(id) : id;
+}
 
 /// An allocation that goes on with another version of its job, without a restart.
 struct InPlaceUpdate {
@@ -187,9 +197,7 @@ struct Plan {
     )
 
     /// The id the placement's allocation will have.
-    Uuid alloc_id(const Placement& placement) const {
-        return Uuid::derived(id_seed, placement.number);
-    }
+    Uuid alloc_id(const Placement& placement) const { return placed_alloc_id(id_seed, placement); }
     /// True if applying it would change nothing but the evaluation.
     bool is_no_op() const {
         return placements.empty() && updates.empty() && stops.empty() && preemptions.empty() &&

@@ -104,6 +104,8 @@ struct JobItems {
     std::string reason{};
     /// As Submission::max_failures.
     std::int64_t max_failures{};
+    /// The `from` that requests the next page of `items`, or 0 after the last.
+    std::int64_t next{};
 
     /// Returns true if no item will run any more. Those of a stopped job may take a while to exit.
     bool have_ended() const { return status != "pending" && status != "running" && running == 0; }
@@ -127,7 +129,8 @@ struct JobItems {
         (15, held),
         (16, waits_for_dependency),
         (17, reason),
-        (18, max_failures)
+        (18, max_failures),
+        (19, next)
     )
 };
 

@@ -116,6 +116,16 @@ struct SubmitterInfo {
     NL_FIELDS(SubmitterInfo, (1, namespace_), (2, nodes), (3, settings))
 };
 
+/// Consecutive waiting items, whose inputs are numbers with a constant distance, or no numbers.
+struct WaitingRange {
+    std::int64_t first{};
+    std::int64_t count{};
+    std::int64_t first_input{};
+    std::int64_t step{};
+
+    NL_FIELDS(WaitingRange, (1, first), (2, count), (3, first_input), (4, step))
+};
+
 /// Times are nanoseconds since the epoch. The resources are those of each item.
 struct ListedSubmission {
     std::string id{};
@@ -145,6 +155,10 @@ struct ListedSubmission {
     std::vector<JobItem> items{};
     std::vector<std::int64_t> waiting{};
     std::vector<std::string> waiting_inputs{};
+    /// An array with stored inputs has these instead. Its `items` are only the running ones, and
+    /// the others are read in pages from its own route.
+    bool is_paged{};
+    std::vector<WaitingRange> waiting_ranges{};
 
     NL_FIELDS(
         ListedSubmission,
@@ -171,7 +185,9 @@ struct ListedSubmission {
         (21, total),
         (22, items),
         (23, waiting),
-        (24, waiting_inputs)
+        (24, waiting_inputs),
+        (25, is_paged),
+        (26, waiting_ranges)
     )
 };
 

@@ -6,11 +6,14 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "base/uuid.h"
+#include "model/runs/item_sequence.h"
 
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
+#include <vector>
 
 namespace nl::model {
 
@@ -99,6 +102,10 @@ struct ItemRecord {
     std::int64_t peak_memory_bytes{};
     /// The size of the attempt's standard output, if its node has reported it.
     std::optional<std::int64_t> stdout_bytes{};
+    /// If it is not empty, the record stands for these successes from `index` on. `alloc_id` is
+    /// then the first one's ID, `input` has all their inputs, and the times and the usage are
+    /// totals. state/queries/item_attempts.h reads them singly. Requires feature level 15.
+    std::vector<PassedItem> passed{};
 
     NL_FIELDS(
         ItemRecord,
@@ -113,7 +120,8 @@ struct ItemRecord {
         (9, exit_code),
         (10, cpu_time),
         (11, peak_memory_bytes),
-        (20, stdout_bytes)
+        (20, stdout_bytes),
+        (30, passed)
     )
 };
 
@@ -125,6 +133,9 @@ struct ReusedItem {
     Index job_create_index{};
     std::uint64_t job_version{};
     std::uint32_t earlier_index{};
+    /// With stored inputs, an entry has no `alloc_id`, and also stands for this many items that
+    /// follow it in both versions. Requires feature level 15.
+    std::uint32_t further{};
 
     NL_FIELDS(
         ReusedItem,
@@ -132,8 +143,17 @@ struct ReusedItem {
         (2, alloc_id),
         (3, job_create_index),
         (4, job_version),
-        (5, earlier_index)
+        (5, earlier_index),
+        (6, further)
     )
 };
+
+inline std::int64_t count_reused_items(std::span<const ReusedItem> reused) {
+    std::int64_t count = 0;
+    for (const ReusedItem& entry : reused) {
+        count += entry.further + 1;
+    }
+    return count;
+}
 
 }  // namespace nl::model

@@ -118,6 +118,7 @@ void fill(
         a.successor = details.replacement->successor;
     }
     a.is_requeued = view.server_terminal() && view.desired_description() == model::kItemRequeued;
+    a.has_open_sequence = view.open_sequence() != nullptr;
     a.keeps_index = state::keeps_high_index(snapshot, view);
     if (!a.followup_eval_id.is_nil()) {
         const model::Evaluation* next = snapshot.eval(a.followup_eval_id);

@@ -118,6 +118,8 @@ struct ExistingAlloc {
     bool is_node_purged{false};
     /// state::keeps_high_index().
     bool keeps_index{false};
+    /// It may be at a later item than `name_index`.
+    bool has_open_sequence{false};
     /// A user has stopped this item, and it starts again once it has exited.
     bool is_requeued{false};
 };
@@ -136,6 +138,8 @@ struct StopRequest {
 struct PlaceRequest {
     std::string_view group;
     std::uint32_t name_index{0};
+    /// As in model::Placement.
+    std::uint32_t sequence_length{0};
     bool canary{false};
     /// The version to place: the job's for a canary, otherwise GroupVersions::version_for.
     const model::Job* job{nullptr};
@@ -206,7 +210,8 @@ struct ReconcileInput {
     /// The items of a group that succeeded before the job was resumed. The step may be null.
     std::function<std::span<const model::ReusedItem>(std::string_view, const model::RunStep*)>
         reused_items{};
-    /// Of a job with one group: the indexes of complete items that are left out of `allocs`.
+    /// Of a job with one group: the indexes of items that are complete or reserved by a sequence,
+    /// and that `allocs` does not show.
     std::span<const std::uint32_t> settled_items{};
     /// Of a job with one group: unless it is 0, this replaces the group's `max_parallel`.
     std::int64_t max_parallel{};
@@ -214,6 +219,8 @@ struct ReconcileInput {
     std::size_t capacity{};
     /// Of a job with one group: too many items have failed, so no more start (failure_limit.h).
     bool is_halted{};
+    /// Of a job with one group: how many items a new allocation may reserve (item_sequences.h).
+    std::uint32_t sequence_length{1};
 };
 
 Changes reconcile(const ReconcileInput& input);

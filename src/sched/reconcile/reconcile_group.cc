@@ -62,14 +62,13 @@ void Reconciler::keep_places(GroupPass& pass) {
     pass.parallel = in_.is_halted ? 0 : parallel_room(limit, sorted, pass.places.count);
     if (batch_ && in_.reused_items) {
         for (const model::ReusedItem& item : in_.reused_items(pass.group.name, step_)) {
-            static_cast<void>(item.index < pass.places.count && pass.places.claim(item.index));
+            for (std::uint32_t index = item.index; index <= item.index + item.further; ++index) {
+                static_cast<void>(index < pass.places.count && pass.places.claim(index));
+            }
         }
     }
     for (const std::uint32_t index : in_.settled_items) {
         static_cast<void>(pass.places.claim(index));
-    }
-    for (std::size_t i = 0; step_ != nullptr && i < step_->cancelled.size(); ++i) {
-        static_cast<void>(pass.places.claim(step_->cancelled[i]));
     }
     for (const Alloc* alloc : sorted.exiting) {
         static_cast<void>(pass.places.claim(alloc->name_index));
@@ -79,6 +78,10 @@ void Reconciler::keep_places(GroupPass& pass) {
     keep_best(pass, sorted.keep);
     keep_pairs(pairs, sorted, pass.changes);
     keep_best(pass, sorted.unknown);
+    // These come later, because an open sequence stays although its first item is cancelled.
+    for (std::size_t i = 0; step_ != nullptr && i < step_->cancelled.size(); ++i) {
+        static_cast<void>(pass.places.claim(step_->cancelled[i]));
+    }
     for (const Alloc* alloc : sorted.vacated) {
         if (alloc->desired == AllocDesiredStatus::Run) {
             stop(*alloc, kStoppedByMigration);
@@ -283,9 +286,34 @@ bool Reconciler::place_vacant(GroupPass& pass, std::uint32_t index) {
             request.tracker = *alloc->tracker;
         }
     }
+    if (in_.sequence_length > 1 && request.previous == nullptr && !request.tracker) {
+        request.sequence_length = claim_sequence(pass, index);
+    }
     place(pass.changes, std::move(request));
     ++pass.changes.counts.place;
     return true;
+}
+
+std::uint32_t Reconciler::claim_sequence(GroupPass& pass, std::uint32_t first) const {
+    const std::int64_t limit = in_.max_parallel > 0 ? in_.max_parallel : pass.group.max_parallel;
+    const std::size_t room = in_.capacity > 0 ? in_.capacity : pass.places.count;
+    const std::size_t slots = limit > 0 ? std::min(room, static_cast<std::size_t>(limit)) : room;
+    // Sequences get shorter towards the end, so that all slots finish together.
+    std::size_t end =
+        first + std::min<std::size_t>(in_.sequence_length, pass.places.vacant() / (2 * slots));
+    for (const Alloc* other : pass.all) {
+        // Such an item must wait for its earlier attempt, or continue its count of attempts.
+        const bool needs_own =
+            !is_finished(*other) || other->is_requeued || other->tracker != nullptr;
+        if (needs_own && other->name_index >= first) {
+            end = std::min<std::size_t>(end, other->name_index);
+        }
+    }
+    std::uint32_t length = 1;
+    while (first + length < std::min(end, pass.places.count) && pass.places.claim(first + length)) {
+        ++length;
+    }
+    return length > 1 ? length : 0;
 }
 
 std::size_t Reconciler::place_missing(GroupPass& pass, std::size_t limit) {

@@ -98,7 +98,8 @@ Reconciler::Sorted Reconciler::sort(const model::TaskGroup& group, const Allocs&
         if (is_earlier_attempt(*alloc)) {
             continue;
         }
-        const bool is_cancelled = state::is_item_cancelled(step_, alloc->name_index);
+        const bool is_cancelled = !(alloc->has_open_sequence && !finished) &&
+                                  state::is_item_cancelled(step_, alloc->name_index);
         if (is_cancelled || (alloc->is_requeued && same_version(*alloc, *in_.job))) {
             sort_interrupted(*alloc, sorted);
             continue;

@@ -143,6 +143,8 @@ private:
     /// Places a vacant instance, unless it would repeat an earlier version that has succeeded
     /// there.
     bool place_vacant(GroupPass& pass, std::uint32_t index);
+    /// Claims the items that follow `first` in a new allocation, and returns its sequence_length.
+    std::uint32_t claim_sequence(GroupPass& pass, std::uint32_t first) const;
     /// `limit` counts only for a group that is updated in steps.
     void replace_outdated(GroupPass& pass, std::size_t limit);
     bool has_failed() const {

@@ -71,7 +71,8 @@ bool is_old_news(const model::AllocStatus& report, const state::Snapshot& snapsh
     const auto alloc = snapshot.alloc(report.alloc_id);
     if (!alloc || alloc->client_status() != report.client_status ||
         alloc->client_description() != report.client_description || !report.values.empty() ||
-        report.rollout || alloc->details().rollout) {
+        report.rollout || alloc->details().rollout ||
+        (report.sequence && alloc->open_sequence() != nullptr)) {
         return false;
     }
     if (const state::StickyDisk* disk =
@@ -557,6 +558,7 @@ void NodeStreams::statuses(SessionId id, protocol::StatusBatch batch, const Now&
             continue;
         }
         requeue_after_node_fault(status, *alloc, at.snapshot, at.wall);
+        requeue_broken_sequence(status, *alloc);
         reports.reports.push_back(std::move(status));
     }
     reports_held_ += reports.reports.size();

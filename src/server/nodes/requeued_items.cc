@@ -29,4 +29,24 @@ void requeue_after_node_fault(
     }
 }
 
+void requeue_broken_sequence(model::AllocStatus& report, const state::AllocView& alloc) {
+    if (!alloc.details().sequence ||
+        !(report.sequence || report.client_description == model::kRequeuedDescription)) {
+        return;
+    }
+    const bool is_open = alloc.open_sequence() != nullptr;
+    // The items of an allocation that was given up may be running elsewhere.
+    const bool is_unusable =
+        is_open && report.sequence && (report.sequence->is_lost || alloc.client_terminal());
+    if (is_unusable) {
+        report.sequence = model::SequenceReport{};
+    }
+    const bool asks_for_it = report.client_description == model::kRequeuedDescription;
+    if (model::is_terminal(report.client_status) &&
+        (is_unusable || asks_for_it || state::was_requeued(alloc))) {
+        report.client_status = model::AllocClientStatus::Lost;
+        report.client_description = model::kRequeuedDescription;
+    }
+}
+
 }  // namespace nl::server

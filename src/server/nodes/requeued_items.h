@@ -15,4 +15,7 @@ void requeue_after_node_fault(
     WallTime now
 );
 
+/// Does the same for a sequence of items that was interrupted, or whose outcome is not known.
+void requeue_broken_sequence(model::AllocStatus& report, const state::AllocView& alloc);
+
 }  // namespace nl::server

@@ -3,6 +3,7 @@
 #include "model/deploy_marks.h"
 #include "model/runs/output.h"
 #include "server/runs/replaced_results.h"
+#include "state/queries/item_attempts.h"
 #include "state/queries/items.h"
 #include "state/queries/run_values.h"
 #include "state/queries/submission_notes.h"
@@ -293,14 +294,15 @@ std::vector<model::ReusedItem> resumable_items(
     const state::Snapshot& snapshot,
     const model::Job& job,
     const model::TaskGroup& group,
-    const Value::List* inputs,
+    const model::Inputs& inputs,
     bool needs_values,
     WallTime now
 ) {
     const std::set<Uuid> replaced = replaced_results(snapshot, job);
     const std::set<std::string> lost = state::submission_notes(snapshot, job, group).lost_results;
-    const auto is_intact = [&](const model::ItemRecord& record) {
-        return !replaced.contains(record.alloc_id) && !lost.contains(record.alloc_id.str());
+    const auto is_intact = [&](const state::ItemAttempt& attempt) {
+        return !replaced.contains(attempt.alloc_id()) &&
+               (lost.empty() || !lost.contains(attempt.alloc_id().str()));
     };
     if (group.output.empty() && !needs_values) {
         return state::reusable_items(snapshot.tables(), job, group, inputs, is_intact);
@@ -324,10 +326,11 @@ std::vector<model::ReusedItem> resumable_items(
         job,
         group,
         inputs,
-        [&](const model::ItemRecord& record) {
-            const auto [at, is_new] = known.try_emplace(state::version_of_job(*record.group));
+        [&](const state::ItemAttempt& attempt) {
+            const auto [at, is_new] =
+                known.try_emplace(state::version_of_job(*attempt.record->group));
             at->second = is_new ? is_usable(at->first) : at->second;
-            return at->second && is_intact(record);
+            return at->second && is_intact(attempt);
         }
     );
 }

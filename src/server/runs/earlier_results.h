@@ -5,6 +5,7 @@
 #include "jobspec/step_graph.h"
 #include "model/job/job.h"
 #include "model/runs/run.h"
+#include "model/runs/stored_inputs.h"
 #include "state/snapshot.h"
 
 #include <cstdint>
@@ -31,7 +32,7 @@ std::vector<model::ReusedItem> resumable_items(
     const state::Snapshot& snapshot,
     const model::Job& job,
     const model::TaskGroup& group,
-    const Value::List* inputs,
+    const model::Inputs& inputs,
     bool needs_values,
     WallTime now
 );

@@ -8,6 +8,7 @@
 #include "model/stored_phrases.h"
 #include "sched/reconcile/item_reruns.h"
 #include "server/runs/run_waits.h"
+#include "state/queries/item_attempts.h"
 #include "state/queries/item_controls.h"
 #include "state/queries/job_allocs.h"
 
@@ -15,6 +16,7 @@
 #include <deque>
 #include <map>
 #include <set>
+#include <span>
 #include <utility>
 
 namespace nl::server {
@@ -23,22 +25,29 @@ namespace {
 using model::ItemOutcome;
 using model::ItemRecord;
 
+constexpr std::int64_t kUnsampledItemsMax = 10'000;
+constexpr std::int64_t kSampledItemsMax = 1000;
+
 /// What is known of one item.
 struct ItemAttempts {
     /// The finished attempt that decides the outcome, or null.
     const ItemRecord* record{nullptr};
     std::optional<state::AllocView> live{};
-    std::int64_t count{0};
+    /// The index under which that attempt ran.
+    std::uint32_t index{0};
+    std::uint16_t count{0};
     bool is_reused{false};
 
     /// A duplicate that was stopped or lost does not undo a success.
-    void add(const ItemRecord& next) {
+    void add(const state::ItemAttempt& attempt) {
+        const ItemRecord& next = *attempt.record;
         ++count;
         const bool is_void = record != nullptr && record->outcome == ItemOutcome::Succeeded &&
                              next.outcome != ItemOutcome::Succeeded &&
                              !model::is_failure(next.outcome);
         if (record == nullptr || (record->placed <= next.placed && !is_void)) {
             record = &next;
+            index = attempt.index;
         }
     }
 };
@@ -46,35 +55,60 @@ struct ItemAttempts {
 /// Counts the items, and lists those that were asked for.
 class ItemList {
 public:
-    ItemList(std::string_view ns, std::string_view id, std::uint64_t version, ListedItems listed)
+    ItemList(
+        std::string_view ns,
+        std::string_view id,
+        std::uint64_t version,
+        ListedItems listed,
+        const ItemPage& page
+    )
         : listed_(listed),
+          page_(page),
           out_{.job_id = std::string(id), .namespace_ = std::string(ns), .job_version = version} {}
 
     /// `outcome` is unset for an item that waits or runs. Returns the entry to fill in, or null.
-    JobItem* add(std::optional<ItemOutcome> outcome, const ItemAttempts& known) {
+    JobItem* add(
+        std::uint32_t index, std::optional<ItemOutcome> outcome, const ItemAttempts& known
+    ) {
         const bool has_failed = outcome && model::is_failure(*outcome);
         const bool has_succeeded = outcome == ItemOutcome::Succeeded;
-        ++out_.total;
-        ++(has_failed      ? out_.failed
-           : has_succeeded ? out_.succeeded
-           : outcome       ? out_.stopped
-           : known.live    ? out_.running
-                           : out_.waiting);
+        const std::int64_t position = out_.total++;
+        const std::int64_t alike =
+            ++(has_failed      ? out_.failed
+               : has_succeeded ? out_.succeeded
+               : outcome       ? out_.stopped
+               : known.live    ? out_.running
+                               : out_.waiting);
         out_.reused += known.is_reused ? 1 : 0;
         out_.cancelled += outcome == ItemOutcome::Cancelled ? 1 : 0;
         has_lost_ = has_lost_ || outcome == ItemOutcome::Lost;
         has_started_ = has_started_ || known.count > 0;
         if (listed_ == ListedItems::None || (listed_ == ListedItems::Failed && !has_failed) ||
-            (listed_ == ListedItems::Unfinished && outcome)) {
+            (listed_ == ListedItems::Unfinished && outcome) ||
+            (listed_ == ListedItems::Sample && alike > kSampledItemsMax) || position < page_.from ||
+            (!page_.indexes.empty() && !page_.indexes.contains(index))) {
+            return nullptr;
+        }
+        if (page_.on_waiting && !outcome && !known.live) {
+            page_.on_waiting(index);
+            return nullptr;
+        }
+        if (out_.items.size() >= page_.size) {
+            out_.next = out_.next > 0 ? out_.next : position;
             return nullptr;
         }
         JobItem& item = out_.items.emplace_back();
+        item.index = index;
         item.outcome = outcome ? state::outcome_name(*outcome) : known.live ? "running" : "waiting";
         item.job_version = out_.job_version;
         item.reused = known.is_reused;
         item.attempts = known.count;
         if (outcome && known.record != nullptr) {
-            fill(item, *known.record);
+            fill(item, state::ItemAttempt{known.record, known.index}.alone());
+        } else if (!outcome && known.live && known.live->open_sequence() != nullptr) {
+            // The allocation may be at another item by now, which no signal for this one may reach.
+            item.alloc_id = model::item_id({known.live->id(), index - known.live->name_index()});
+            item.stopping = known.live->server_terminal();
         } else if (!outcome && known.live) {
             item.alloc_id = known.live->id();
             item.stopping = known.live->server_terminal();
@@ -129,6 +163,7 @@ private:
     }
 
     ListedItems listed_;
+    const ItemPage& page_;
     JobItems out_;
     bool has_lost_{false};
     bool has_started_{false};
@@ -164,8 +199,9 @@ public:
         }
         const state::VersionOfJob version = state::version_of_job(job);
         for (const ItemRecord& record : records_of(version)) {
-            if (ItemAttempts* item = find(record.group->name, record.index)) {
-                item->add(record);
+            for (std::uint32_t index = record.index;
+                 ItemAttempts & item : part(record.group->name, index, record.passed.size())) {
+                item.add({&record, index++});
             }
         }
         state::visit_allocs_of_job(
@@ -183,9 +219,14 @@ public:
     const model::RunStep* step_of(const model::TaskGroup& group) const {
         return run_ == nullptr ? nullptr : snapshot_.run_step(run_->id, group.name);
     }
-    ItemAttempts* find(std::string_view group, std::uint32_t index) {
+    /// Returns `count` items from `first` on, or at least one, as far as they exist.
+    std::span<ItemAttempts> part(std::string_view group, std::size_t first, std::size_t count) {
         const auto at = items_.find(group);
-        return at == items_.end() || index >= at->second.size() ? nullptr : &at->second[index];
+        if (at == items_.end() || first >= at->second.size()) {
+            return {};
+        }
+        return std::span(at->second)
+            .subspan(first, std::clamp<std::size_t>(count, 1, at->second.size() - first));
     }
 
 private:
@@ -194,39 +235,58 @@ private:
     }
 
     void add_reused(std::string_view group, const model::RunStep* step) {
-        std::map<Uuid, ItemAttempts*> by_alloc;
-        std::set<state::VersionOfJob> versions;
+        std::map<state::VersionOfJob, std::map<std::uint32_t, const model::ReusedItem*>>
+            by_earlier_index;
         for (const model::ReusedItem& reused :
              state::reused_items(snapshot_.tables(), job_, group, step)) {
-            if (ItemAttempts* item = find(group, reused.index)) {
-                item->is_reused = true;
-                by_alloc.emplace(reused.alloc_id, item);
-                versions.insert({reused.job_create_index, reused.job_version});
+            for (ItemAttempts& item : part(group, reused.index, reused.further + 1)) {
+                item.is_reused = true;
             }
+            by_earlier_index[{reused.job_create_index, reused.job_version}]
+                            [reused.earlier_index + reused.further] = &reused;
         }
-        for (const state::VersionOfJob& version : versions) {
-            for (const ItemRecord& record : records_of(version)) {
-                if (const auto at = by_alloc.find(record.alloc_id); at != by_alloc.end()) {
-                    at->second->add(record);
+        const std::span<ItemAttempts> items = part(group, 0, SIZE_MAX);
+        for (const auto& [version, ranges] : by_earlier_index) {
+            for (const state::ItemAttempt attempt : state::item_attempts(records_of(version))) {
+                const auto range = ranges.lower_bound(attempt.index);
+                if (range == ranges.end() || range->second->earlier_index > attempt.index ||
+                    attempt.record->outcome != ItemOutcome::Succeeded ||
+                    attempt.record->group->name != group) {
+                    continue;
+                }
+                const model::ReusedItem& reused = *range->second;
+                const std::size_t index = reused.index + (attempt.index - reused.earlier_index);
+                if (index < items.size() &&
+                    (reused.alloc_id.is_nil() || reused.alloc_id == attempt.alloc_id())) {
+                    items[index].add(attempt);
                 }
             }
         }
     }
 
     void add_alloc(const state::AllocView& alloc) {
-        ItemAttempts* item = find(alloc.task_group(), alloc.name_index());
-        if (item == nullptr || state::was_requeued(alloc)) {
+        const model::ItemSequence* sequence = alloc.open_sequence();
+        const std::span<ItemAttempts> items = part(
+            alloc.task_group(), alloc.name_index(), sequence != nullptr ? sequence->length : 1
+        );
+        if (items.empty() || state::was_requeued(alloc)) {
             return;
         }
+        ItemAttempts* item = items.data();
         if (!alloc.client_terminal()) {
+            // A cancellation is certain only once the sequence has closed.
+            for (std::uint32_t i = 1; i < items.size() && sequence->is_ending; ++i) {
+                if (state::is_item_cancelled(step_of(alloc.group()), alloc.name_index() + i)) {
+                    items[i].live = alloc;
+                }
+            }
             item->live = alloc;
             ++item->count;
         } else if (item->record == nullptr || (item->record->placed < alloc.create_index() &&
                                                item->record->outcome != ItemOutcome::Succeeded)) {
             // It ended before the servers kept records, or its record has expired.
-            item->add(derived_.emplace_back(
-                state::record_of_attempt(alloc, WallTime{alloc.modify_time()})
-            ));
+            derived_.push_back(state::record_of_attempt(alloc, WallTime{alloc.modify_time()}));
+            item->add({&derived_.back(), alloc.name_index()});
         }
     }
 
@@ -269,12 +329,13 @@ std::optional<ItemOutcome> current_outcome(
 
 /// Adds what only the item's allocation knows.
 void add_alloc_facts(const state::Snapshot& snapshot, JobItem& item) {
-    const auto alloc = snapshot.alloc(item.alloc_id);
+    const auto place = model::sequence_place(item.alloc_id);
+    const auto alloc = snapshot.alloc(place ? place->alloc : item.alloc_id);
     if (!alloc) {
         return;
     }
     item.node_name = alloc->node_name();
-    if (!model::runs_as_submitter(alloc->group())) {
+    if (place || !model::runs_as_submitter(alloc->group())) {
         return;
     }
     item.attempts += std::max<std::int64_t>(state::count_command_starts(*alloc) - 1, 0);
@@ -305,19 +366,19 @@ void add_earlier_attempts(const state::Snapshot& snapshot, const model::Job& job
             &item
         );
     }
-    for (const ItemRecord& record :
-         state::item_records(snapshot.tables(), job.namespace_, job.id)) {
-        const model::ItemGroup& group = *record.group;
+    for (const state::ItemAttempt attempt :
+         state::item_attempts(state::item_records(snapshot.tables(), job.namespace_, job.id))) {
+        const model::ItemGroup& group = *attempt.record->group;
         if (group.job_create_index != job.create_index || group.job_version >= job.version) {
             continue;
         }
-        const auto [first, last] = by_input.equal_range({group.name, record.input});
+        const auto [first, last] = by_input.equal_range({group.name, attempt.input()});
         JobItem* item = first != last && std::next(first) == last ? first->second : nullptr;
-        if (const auto same = by_index.find({group.name, record.index});
-            same != by_index.end() && same->second->input == record.input) {
+        if (const auto same = by_index.find({group.name, attempt.index});
+            same != by_index.end() && same->second->input == attempt.input()) {
             item = same->second;
         }
-        if (item != nullptr && item->alloc_id != record.alloc_id) {
+        if (item != nullptr && item->alloc_id != attempt.alloc_id()) {
             ++item->earlier_attempts;
         }
     }
@@ -356,27 +417,41 @@ std::shared_ptr<const model::Job> launched_version(
 }
 
 JobItems job_items(
-    const state::Snapshot& snapshot, const model::Job& job, bool is_over, ListedItems listed
+    const state::Snapshot& snapshot,
+    const model::Job& job,
+    bool is_over,
+    ListedItems listed,
+    const ItemPage& page
 ) {
+    if (listed == ListedItems::Sample &&
+        std::ranges::all_of(job.task_groups, [](const auto& group) {
+            return group.count <= kUnsampledItemsMax;
+        })) {
+        listed = ListedItems::All;
+    }
     const model::Run* run = model::is_workflow(job) ? snapshot.run_of_version(job) : nullptr;
     VersionAttempts attempts(snapshot, job, run);
-    ItemList list(job.namespace_, job.id, job.version, listed);
+    ItemList list(job.namespace_, job.id, job.version, listed, page);
     for (const model::TaskGroup& group : job.task_groups) {
         const model::RunStep* step = attempts.step_of(group);
         if (step != nullptr && step->state == model::StepState::Skipped) {
             continue;
         }
         const std::int64_t memory_mb = state::sum_of(group).memory_mb;
-        for (std::uint32_t index = 0; const ItemAttempts* known = attempts.find(group.name, index);
-             ++index) {
-            if (JobItem* item =
-                    list.add(current_outcome(snapshot, *known, index, step, is_over), *known)) {
+        const model::Inputs inputs = state::inputs_of(snapshot.tables(), job, group, step);
+        const std::span<const ItemAttempts> all = attempts.part(group.name, 0, SIZE_MAX);
+        for (std::uint32_t index = 0; index < all.size(); ++index) {
+            const ItemAttempts& known = all[index];
+            if (JobItem* item = list.add(
+                    index, current_outcome(snapshot, known, index, step, is_over), known
+                )) {
                 item->group = group.name;
-                item->index = index;
-                item->input = state::input_text(state::inputs_of(group, step), index);
+                item->input = state::input_text(inputs, index);
                 item->number = model::item_number(job, index);
-                if (known->is_reused && known->record != nullptr && known->record->index != index) {
-                    item->earlier_index = known->record->index;
+                item->stopping =
+                    item->stopping || (known.live && state::is_item_cancelled(step, index));
+                if (known.is_reused && known.record != nullptr && known.index != index) {
+                    item->earlier_index = known.index;
                 }
                 add_alloc_facts(snapshot, *item);
                 item->memory_mb = item->memory_mb > 0 ? item->memory_mb : memory_mb;
@@ -386,7 +461,8 @@ JobItems job_items(
     JobItems out = list.finish(run, is_over);
     out.number = model::submission_number(job);
     out.max_failures = model::submission_of(job).max_failures;
-    if (run != nullptr && run->resumes && !out.items.empty()) {
+    if (run != nullptr && run->resumes && !out.items.empty() && listed != ListedItems::Sample &&
+        !page.on_waiting) {
         add_earlier_attempts(snapshot, job, out);
     }
     add_wait_reason(snapshot, job, run, out);
@@ -398,35 +474,45 @@ JobItems recorded_items(
     std::string_view ns,
     std::string_view job_id,
     const state::VersionOfJob& version,
-    ListedItems listed
+    ListedItems listed,
+    const ItemPage& page
 ) {
-    std::map<std::pair<std::string_view, std::uint32_t>, ItemAttempts> items;
-    std::map<std::string_view, std::int64_t> without_record;
-    for (const ItemRecord& record : state::item_records(snapshot.tables(), ns, job_id, version)) {
-        items[{record.group->name, record.index}].add(record);
-    }
+    const auto records = state::item_records(snapshot.tables(), ns, job_id, version);
     // An amendment changes the count, so the newest record knows it best.
     std::map<std::string_view, WallTime> newest;
-    for (const auto& [key, known] : items) {
-        if (WallTime& ended = newest[key.first]; ended <= known.record->ended) {
-            ended = known.record->ended;
-            without_record[key.first] = known.record->group->count;
+    std::map<std::string_view, std::int64_t> without_record;
+    for (const ItemRecord& record : records) {
+        if (WallTime& ended = newest[record.group->name]; ended <= record.ended) {
+            ended = record.ended;
+            without_record[record.group->name] = record.group->count;
         }
     }
-    ItemList list(ns, job_id, version.version, listed);
-    for (const auto& [key, known] : items) {
-        --without_record[key.first];
-        if (JobItem* item = list.add(known.record->outcome, known)) {
-            item->group = key.first;
-            item->index = key.second;
-            item->input = known.record->input;
+    ItemList list(ns, job_id, version.version, listed, page);
+    ItemAttempts known;
+    const auto add_known = [&] {
+        --without_record[known.record->group->name];
+        if (JobItem* item = list.add(known.index, known.record->outcome, known)) {
+            item->group = known.record->group->name;
+            item->input = state::ItemAttempt{known.record, known.index}.input();
         }
+        known = {};
+    };
+    for (const state::ItemAttempt attempt : state::item_attempts(records)) {
+        if (known.record != nullptr && (attempt.index != known.index ||
+                                        attempt.record->group->name != known.record->group->name)) {
+            add_known();
+        }
+        known.add(attempt);
+    }
+    if (known.record != nullptr) {
+        add_known();
     }
     const model::Run* run = state::run_of_items(snapshot.tables(), ns, job_id, version);
     for (const auto& [group, count] : without_record) {
         const model::RunStep* step = run == nullptr ? nullptr : snapshot.run_step(run->id, group);
         list.add_unlisted(
-            std::max<std::int64_t>(count, 0), step == nullptr ? 0 : std::ssize(step->reused)
+            std::max<std::int64_t>(count, 0),
+            step == nullptr ? 0 : model::count_reused_items(step->reused)
         );
     }
     return list.finish(run, true);

@@ -7,6 +7,7 @@
 #include "server/runs/earlier_results.h"
 #include "server/runs/empty_lists.h"
 #include "state/queries/item_controls.h"
+#include "state/queries/items.h"
 #include "state/queries/run_values.h"
 
 #include <fmt/format.h>
@@ -201,15 +202,33 @@ void send_groups_only(protocol::AllocChanges& changes) {
     }
 }
 
-void add_item_restarts(protocol::AllocChanges& changes, const state::Snapshot& snapshot) {
+/// A frame has up to protocol::kMaxAllocsPerFrame allocations. A sequence may run fewer items than
+/// it has reserved.
+constexpr std::size_t kFollowingBytesMax = 48U << 10;
+
+void add_submitted_items(protocol::AllocChanges& changes, const state::Snapshot& snapshot) {
     if (std::ranges::none_of(changes.jobs, [](const auto& job) {
             return std::ranges::any_of(job->task_groups, model::runs_as_submitter);
         })) {
         return;
     }
     for (protocol::PushedAlloc& pushed : changes.changed) {
-        if (const auto view = snapshot.alloc(pushed.alloc.id); view && !view->terminal()) {
-            pushed.alloc.item_restarts = state::count_earlier_attempts(snapshot, *view);
+        const auto view = snapshot.alloc(pushed.alloc.id);
+        if (!view || view->terminal()) {
+            continue;
+        }
+        const std::vector<std::int64_t> restarts = state::count_earlier_attempts(snapshot, *view);
+        pushed.alloc.item_restarts = restarts.front();
+        if (!pushed.alloc.sequence || pushed.alloc.sequence->is_ending) {
+            continue;
+        }
+        const model::Inputs inputs =
+            state::inputs_of(snapshot.tables(), view->job(), view->group());
+        std::size_t bytes = 0;
+        for (std::size_t i = 1; i < restarts.size() && bytes < kFollowingBytesMax; ++i) {
+            const Value& input = inputs.at(view->name_index() + i);
+            bytes += input.as_string() != nullptr ? input.as_string()->size() : kFollowingBytesMax;
+            pushed.alloc.sequence->following.push_back({input, restarts[i]});
         }
     }
 }
@@ -217,7 +236,7 @@ void add_item_restarts(protocol::AllocChanges& changes, const state::Snapshot& s
 }  // namespace
 
 void add_run_input(protocol::AllocChanges& changes, const state::Snapshot& snapshot) {
-    add_item_restarts(changes, snapshot);
+    add_submitted_items(changes, snapshot);
     if (std::ranges::none_of(changes.jobs, [](const auto& job) {
             return model::is_workflow(*job) || reads_outputs(*job, model::kOutputSource);
         })) {

@@ -9,6 +9,7 @@
 #include "server/evals/parent_gates.h"
 #include "server/nodes/node_evals.h"
 #include "state/queries/attempts.h"
+#include "state/queries/item_controls.h"
 #include "state/queries/items.h"
 #include "state/queries/run_values.h"
 
@@ -297,6 +298,29 @@ Steps::Outcome Steps::outcome_of(
     return runs_again && !run.superseded ? Outcome::Retry : Outcome::Failed;
 }
 
+void Steps::note_sequence(
+    Run& run, std::uint32_t number, const state::AllocView& alloc, const state::Snapshot& snapshot
+) {
+    Step& step = run.steps[number];
+    if (alloc.create_index() < step.since && !step.keeps_results) {
+        return;
+    }
+    const std::uint32_t last = alloc.name_index();
+    step.copies.resize(std::max(step.copies.size(), last + std::size_t{1}));
+    for (std::uint32_t index = last - alloc.passed_items(); index < last; ++index) {
+        if (Copy& copy = step.copies[index]; copy.made <= alloc.create_index()) {
+            count_copy(step, copy, -1);
+            copy = {.alloc = alloc.id(), .made = alloc.create_index(), .outcome = Outcome::Done};
+            count_copy(step, copy, 1);
+        }
+    }
+    step.copies[last].is_cancelled =
+        state::is_item_cancelled(snapshot.run_step(run.id, alloc.task_group()), last);
+    run.dirty_steps.insert(number);
+    // The items that it has not run are free again.
+    run.wants_placing = run.wants_placing || is_running(run.walk.state(number));
+}
+
 void Steps::note_alloc(Run& run, const Uuid& id, const state::Snapshot& snapshot) {
     const auto alloc = snapshot.alloc(id);
     const bool is_ours = alloc && alloc->job().version == run.job->version &&
@@ -323,6 +347,9 @@ void Steps::note_alloc(Run& run, const Uuid& id, const state::Snapshot& snapshot
         if (!of.cleans_up) {
             run.alive_before_all.insert(id);
         }
+    }
+    if (model::is_sequence_alloc(id) && alloc->open_sequence() == nullptr) {
+        note_sequence(run, *number, *alloc, snapshot);
     }
     const bool has_result = step.keeps_results &&
                             alloc->client_status() == AllocClientStatus::Complete &&

@@ -142,6 +142,10 @@ private:
     std::vector<Uuid> runs_of(std::string_view ns, std::string_view job) const;
     void follow_job(Run& run, const state::Snapshot& snapshot);
     void note_alloc(Run& run, const Uuid& id, const state::Snapshot& snapshot);
+    /// Counts the items that have passed in the allocation's sequence.
+    void note_sequence(
+        Run& run, std::uint32_t step, const state::AllocView& alloc, const state::Snapshot& snapshot
+    );
     void count_copy(Step& step, const Copy& copy, std::int64_t by);
     Outcome outcome_of(
         const Run& run, const state::AllocView& alloc, const state::Snapshot& snapshot

@@ -175,7 +175,9 @@ void Steps::reuse_items(
         return;
     }
     const model::TaskGroup& group = run.job->task_groups[number];
-    const Value::List* inputs = (step.items.is_null() ? group.each : step.items).as_list();
+    const model::Inputs inputs = step.items.is_null()
+                                     ? state::inputs_of(snapshot.tables(), *run.job, group)
+                                     : step.items.as_list();
     step.reused = resumable_items(snapshot, *run.job, group, inputs, !of.next.empty(), wall);
     count_reused(run, number);
 }
@@ -183,11 +185,13 @@ void Steps::reuse_items(
 void Steps::count_reused(Run& run, std::uint32_t number) {
     Step& step = run.steps[number];
     for (const model::ReusedItem& item : step.reused) {
-        step.copies.resize(std::max(step.copies.size(), item.index + std::size_t{1}));
-        Copy& copy = step.copies[item.index];
-        count_copy(step, copy, -1);
-        copy = {.alloc = item.alloc_id, .made = Index(UINT64_MAX), .outcome = Outcome::Done};
-        count_copy(step, copy, 1);
+        step.copies.resize(std::max(step.copies.size(), item.index + item.further + std::size_t{1})
+        );
+        for (Copy& copy : std::span(step.copies).subspan(item.index, item.further + 1)) {
+            count_copy(step, copy, -1);
+            copy = {.alloc = item.alloc_id, .made = Index(UINT64_MAX), .outcome = Outcome::Done};
+            count_copy(step, copy, 1);
+        }
     }
 }
 
@@ -218,7 +222,12 @@ void Steps::take_results(Run& run, const state::Snapshot& snapshot, WallTime wal
         // The list tells readers where the results and files of the step's items are.
         const model::TaskGroup& group = run.job->task_groups[i];
         run.steps[i].reused = resumable_items(
-            snapshot, *run.job, group, state::inputs_of(group, result), false, wall
+            snapshot,
+            *run.job,
+            group,
+            state::inputs_of(snapshot.tables(), *run.job, group, result),
+            false,
+            wall
         );
     }
 }

@@ -4,6 +4,7 @@
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
 #include "state/apply/item_records.h"
+#include "state/apply/stored_inputs.h"
 #include "state/apply/version_values.h"
 #include "state/command.h"
 #include "state/commands/settings.h"
@@ -87,6 +88,7 @@ void remove_rows_about(Applying& a, const model::Job& job) {
     }
     release_disks_of(a, job);
     prune_value_sets(a, ns, job.id);
+    prune_inputs(a, ns, job.id);
     commands::VariableApply environment{.op = commands::VariableOp::Delete};
     environment.variable.meta.namespace_ = ns;
     environment.variable.meta.path = model::environment_path(job.id);

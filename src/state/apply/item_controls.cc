@@ -60,8 +60,8 @@ std::vector<AllocRow> alloc_rows_of_run(const Tables& tables, const model::Run& 
     return rows;
 }
 
-/// The scheduler is not asked to do this, because the item might exit before it does, and then its
-/// exit code would count.
+}  // namespace
+
 void stop_item(Applying& a, AllocRow row, std::string_view description) {
     AllocDetails details = all_details(row);
     row.desired = model::AllocDesiredStatus::Stop;
@@ -72,8 +72,6 @@ void stop_item(Applying& a, AllocRow row, std::string_view description) {
     row.modify_time = a.time().unix_ns;
     a.put_alloc(std::move(row), true);
 }
-
-}  // namespace
 
 std::shared_ptr<const model::Job> with_item_numbers(
     Applying& a, std::shared_ptr<const model::Job> job, const model::Job* known, bool is_submission
@@ -111,7 +109,9 @@ void cancel_items(Applying& a, const model::Run& run, std::span<const std::uint3
         }
     }
     for (AllocRow& row : rows) {
-        if (!AllocView(row).client_terminal() && cancelled.contains(row.name_index)) {
+        // An open sequence may be at another item by now, so it is stopped only when it closes.
+        if (!AllocView(row).client_terminal() && cancelled.contains(row.name_index) &&
+            AllocView(row).open_sequence() == nullptr) {
             stop_item(a, std::move(row), model::kItemCancelled);
         }
     }
@@ -128,7 +128,8 @@ void restore_cancelled_items(Applying& a, const model::Run& run) {
     model::RunStep step = *known;
     for (AllocRow& row : alloc_rows_of_run(a.tables(), run)) {
         // The next attempt must not overlap with one that is still exiting.
-        if (!AllocView(row).client_terminal() && is_item_cancelled(&step, row.name_index)) {
+        if (!AllocView(row).client_terminal() && is_item_cancelled(&step, row.name_index) &&
+            AllocView(row).open_sequence() == nullptr) {
             stop_item(a, std::move(row), model::kItemRequeued);
         }
     }

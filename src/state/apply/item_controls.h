@@ -16,6 +16,10 @@ std::shared_ptr<const model::Job> with_item_numbers(
     Applying& a, std::shared_ptr<const model::Job> job, const model::Job* known, bool is_submission
 );
 
+/// Stops the allocation. The scheduler is not asked to do this, because the item might exit before
+/// it does, and then its exit code would count.
+void stop_item(Applying& a, AllocRow row, std::string_view description);
+
 /// Cancels those of the items that have not succeeded, and stops their allocations. It does nothing
 /// unless the run has one step, which has not finished.
 void cancel_items(Applying& a, const model::Run& run, std::span<const std::uint32_t> indexes);

@@ -16,13 +16,17 @@ namespace {
 
 /// Bounds the work that expiry adds to one command, beyond what the limit on the count requires.
 constexpr int kExpiredPerCommand = 256;
+constexpr std::size_t kRecordsPerStoredInput = 2;
 
 /// Returns the shared part of the allocation's record. Hashing a group's work is slow, so it is
 /// taken from an earlier record if possible.
 std::shared_ptr<const model::ItemGroup> shared_item_group(
-    const Tables& tables, const AllocView& alloc, std::int64_t count
+    const Tables& tables, const AllocView& alloc, const model::RunStep* step
 ) {
     const model::Job& job = alloc.job();
+    const std::int64_t count =
+        (step != nullptr ? step->count : alloc.group().count) -
+        model::count_reused_items(reused_items(tables, job, alloc.task_group(), step));
     ItemByJob::Key first{
         pair_hash(job.namespace_, job.id),
         job.namespace_,
@@ -90,10 +94,7 @@ void record_item(Applying& a, const AllocRow* old, const AllocView& alloc) {
         feature_level(tables) < kItemRecordsLevel) {
         return;
     }
-    const model::Run* run = run_of_items(tables, job.namespace_, job.id, version_of_job(job));
-    const model::RunStep* step =
-        run == nullptr ? nullptr : tables.run_steps.find<StepByName>({run->id, alloc.task_group()});
-    const std::int64_t count = step != nullptr ? step->count : alloc.group().count;
+    const model::RunStep* step = step_of_item(tables, alloc);
     model::ItemRecord record = record_of_attempt(alloc, a.time());
     // Once a user has interrupted an item, it does not matter how it exits.
     if (alloc.desired_description() == model::kItemCancelled) {
@@ -105,23 +106,64 @@ void record_item(Applying& a, const AllocRow* old, const AllocView& alloc) {
     if (feature_level(tables) < kStdoutBytesLevel) {
         record.stdout_bytes.reset();
     }
-    record.input = input_text(inputs_of(alloc.group(), step), alloc.name_index());
-    record.group = shared_item_group(
-        tables, alloc, count - std::ssize(reused_items(tables, job, alloc.task_group(), step))
-    );
+    record.input = input_text(inputs_of(tables, job, alloc.group(), step), alloc.name_index());
+    record.group = shared_item_group(tables, alloc, step);
     const Slot known = tables.items.slot_of_row(record);
     tables.items.put(a.heap(), known, std::move(record));
 }
 
+void record_passed_items(Applying& a, const AllocView& alloc, model::SequenceReport report) {
+    if (report.passed.empty()) {
+        return;
+    }
+    Tables& tables = a.tables();
+    const model::RunStep* step = step_of_item(tables, alloc);
+    const model::Inputs inputs = inputs_of(tables, alloc.job(), alloc.group(), step);
+    const Duration took =
+        microseconds(std::int64_t{report.passed.back().start} + report.passed.back().took);
+    // The node's clock must not decide when the record expires.
+    const bool is_plausible =
+        report.began.unix_ns >= alloc.create_time() && report.began <= a.time() - took;
+    model::ItemRecord record{
+        .group = shared_item_group(tables, alloc, step),
+        .index = alloc.name_index(),
+        .outcome = model::ItemOutcome::Succeeded,
+        .alloc_id = model::item_id({alloc.id(), 0}),
+        .placed = alloc.create_index(),
+        .started = is_plausible ? report.began : a.time() - took,
+        .exit_code = 0,
+        .passed = std::move(report.passed)
+    };
+    record.ended = record.started + took;
+    for (std::uint32_t index = record.index; model::PassedItem & item : record.passed) {
+        record.input += input_text(inputs, index++);
+        item.input_end = static_cast<std::uint32_t>(record.input.size());
+        record.cpu_time = record.cpu_time + microseconds(item.cpu_time);
+        record.peak_memory_bytes =
+            std::max(record.peak_memory_bytes, std::int64_t{item.peak_memory_kb} << 10);
+    }
+    record.input.shrink_to_fit();
+    tables.passed_items += record.passed.size();
+    tables.items.put(a.heap(), kNoSlot, std::move(record));
+}
+
 void expire_item_records(Applying& a) {
-    ItemTable& table = a.tables().items;
+    Tables& tables = a.tables();
+    ItemTable& table = tables.items;
+    // A large array must keep its records as long as it can be resumed.
+    std::size_t limit = kItemRecordsMax;
+    for (const InputsRow& row : tables.inputs.ordered()) {
+        limit += kRecordsPerStoredInput * static_cast<std::size_t>(row.inputs.count);
+    }
     for (int expired = 0; table.size() > 0; ++expired) {
         const auto by_end = table.all<ItemByEnd>();
         const auto oldest = by_end.begin();
         const bool is_old = (*oldest).ended + kItemRecordAge <= a.time();
-        if (table.size() <= kItemRecordsMax && (!is_old || expired >= kExpiredPerCommand)) {
+        if (table.size() + tables.passed_items <= limit &&
+            (!is_old || expired >= kExpiredPerCommand)) {
             break;
         }
+        tables.passed_items -= (*oldest).passed.size();
         table.erase(a.heap(), oldest.slot());
     }
 }

@@ -12,6 +12,8 @@ namespace nl::state {
 void record_item(Applying& a, const AllocRow* old, const AllocView& alloc);
 /// Removes some of the records that are too old or too many.
 void expire_item_records(Applying& a);
+/// `alloc` still has the index of its sequence's first item.
+void record_passed_items(Applying& a, const AllocView& alloc, model::SequenceReport report);
 
 /// Notes the items that a newly stored version does not run. A workflow's run decides that itself,
 /// when each step begins.

@@ -6,6 +6,7 @@
 #include "state/apply/disk_records.h"
 #include "state/apply/item_controls.h"
 #include "state/apply/item_records.h"
+#include "state/apply/item_sequences.h"
 #include "state/apply/node_faults.h"
 #include "state/apply/stop_proofs.h"
 #include "state/commands/deployment.h"
@@ -235,10 +236,12 @@ Result<void> apply(Applying& a, const AllocClientUpdate& command) {
     a.expect_allocs(command.reports.size());
     std::set<Uuid> released;
     for (const model::AllocStatus& report : command.reports) {
+        close_sequence(a, report);
         if (const AllocRow* old = a.alloc(report.alloc_id)) {
             record_node_fault(a, AllocView(*old), report);
             restart_requeued_item(a, AllocView(*old), report.client_status);
             take_report(a, report, *old, released);
+            end_sequences_after_failure(a, report);
         }
     }
     for (const Uuid& id : released) {

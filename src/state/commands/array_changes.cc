@@ -11,6 +11,7 @@
 #include "state/commands/alloc.h"
 #include "state/commands/job.h"
 #include "state/commands/job_amendment.h"
+#include "state/queries/item_attempts.h"
 #include "state/queries/items.h"
 #include "state/tables.h"
 
@@ -47,13 +48,13 @@ bool appends_new_inputs(const Tables& tables, const model::Job& known, const mod
         rerun_mark(known) != rerun_mark(fresh)) {
         return false;
     }
-    std::set<std::string> added;
+    std::set<std::string, std::less<>> added;
     for (std::size_t index = old->size(); index < now->size(); ++index) {
         added.insert(input_text(now, static_cast<std::uint32_t>(index)));
     }
     return std::ranges::none_of(
-        item_records(tables, known.namespace_, known.id),
-        [&](const auto& record) { return added.contains(record.input); }
+        item_attempts(item_records(tables, known.namespace_, known.id)),
+        [&](const ItemAttempt& attempt) { return added.contains(attempt.input()); }
     );
 }
 

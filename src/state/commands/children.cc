@@ -1,6 +1,7 @@
 #include "state/commands/children.h"
 
 #include "state/apply/applying.h"
+#include "state/apply/item_sequences.h"
 
 namespace nl::state::commands {
 
@@ -11,6 +12,7 @@ Result<void> apply(Applying& a, const ChildrenControl& command) {
             return fail(ErrorCode::NotFound, "job \"{}\" not found", command.parent_id);
         }
         summary->paused = *command.pause;
+        end_sequences(a, command.namespace_, command.parent_id);
     }
     for (const JobDeregister& stop : command.stops) {
         static_cast<void>(apply(a, stop));

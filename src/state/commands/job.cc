@@ -5,7 +5,9 @@
 #include "state/apply/applying.h"
 #include "state/apply/item_controls.h"
 #include "state/apply/item_records.h"
+#include "state/apply/item_sequences.h"
 #include "state/apply/scaling_policies.h"
+#include "state/apply/stored_inputs.h"
 #include "state/apply/version_values.h"
 #include "state/commands/apply_job.h"
 #include "state/commands/array_changes.h"
@@ -169,6 +171,7 @@ void prune_versions(Applying& a, const std::string& ns, const std::string& id, s
         --left;
     }
     prune_value_sets(a, ns, id);
+    prune_inputs(a, ns, id);
     auto& submissions = a.tables().job_submissions;
     const auto slots = submissions.range<SubmissionById>({ns, id, 0}, {ns, id, UINT64_MAX}).slots();
     for (std::size_t i = 0; i + kept < slots.size(); ++i) {
@@ -395,6 +398,11 @@ Result<void> apply(Applying& a, JobRegister&& command) {
         return fail(
             ErrorCode::AlreadyExists, "job {} was already dispatched with the same idempotency token", other->job->id
         );
+    }
+    NL_TRY_VOID(store_inputs(a, *command.job, std::move(command.inputs)));
+    if (known != nullptr) {
+        // New limits and new inputs apply to the items that have not started.
+        end_sequences(a, known->namespace_, known->id);
     }
     if (command.environment) {
         NL_TRY_VOID(apply(a, VariableApply{.variable = std::move(*command.environment)}));

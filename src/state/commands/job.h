@@ -48,6 +48,8 @@ struct JobRegister {
     bool changes_time_limit{};
     /// The value set that the job names (model/version_values.h).
     Box<VariableRow> values{};
+    /// The inputs that the job names, unless they are stored already.
+    Box<model::StoredInputs> inputs{};
 
     NL_FIELDS(
         JobRegister,
@@ -61,7 +63,8 @@ struct JobRegister {
         (8, environment),
         (9, hold),
         (20, changes_time_limit),
-        (30, values)
+        (30, values),
+        (31, inputs)
     )
 };
 

@@ -1,6 +1,7 @@
 #include "state/commands/plan_results.h"
 
 #include "state/apply/applying.h"
+#include "state/apply/item_sequences.h"
 #include "state/apply/stop_proofs.h"
 #include "state/queries/replacements.h"
 
@@ -278,7 +279,7 @@ private:
             return;
         }
         AllocRow row{};
-        row.id = Uuid::derived(plan_.id_seed, placement.number);
+        row.id = model::placed_alloc_id(plan_.id_seed, placement);
         if (a_.alloc(row.id) != nullptr ||
             (placement.starts_first && !lacks_successor(placement.previous_allocation))) {
             return;
@@ -296,6 +297,7 @@ private:
         if (placement.canary) {
             details.deployment_status.ensure().canary = true;
         }
+        details.sequence = new_sequence(a_.tables(), AllocView(row), placement.sequence_length);
         set_details(row, std::move(details));
         const Uuid id = row.id;
         a_.claim_volumes(AllocView(row));
@@ -373,6 +375,7 @@ AcceptedPlan accept(
         one.reschedule_tracker = placement.reschedule_tracker;
         one.preempted_allocations = placement.preempted_allocations;
         one.starts_first = placement.starts_first;
+        one.sequence_length = placement.sequence_length;
     }
     accepted.updates = plan.updates;
     for (const model::PlannedStop& stop : plan.stops) {

@@ -32,6 +32,7 @@ struct AcceptedPlacement {
     Box<model::RescheduleTracker> reschedule_tracker{};
     std::vector<Uuid> preempted_allocations{};
     bool starts_first{};
+    std::uint32_t sequence_length{};
 
     NL_FIELDS(
         AcceptedPlacement,
@@ -45,7 +46,8 @@ struct AcceptedPlacement {
         (8, previous_allocation),
         (9, reschedule_tracker),
         (10, preempted_allocations),
-        (11, starts_first)
+        (11, starts_first),
+        (12, sequence_length)
     )
 };
 

@@ -3,6 +3,7 @@
 #include "state/apply/applying.h"
 #include "state/apply/item_controls.h"
 #include "state/apply/item_records.h"
+#include "state/apply/item_sequences.h"
 
 #include <algorithm>
 #include <utility>
@@ -187,6 +188,7 @@ Result<void> apply(Applying& a, const RunControl& command) {
         run.cancelled = std::max(run.cancelled, command.cancel);
         run.paused = command.pause.value_or(run.paused);
         cancel_items(a, run, command.cancelled_items);
+        end_sequences(a, run.namespace_, run.job_id);
     }
     a.put_run(std::move(run));
     for (const model::Evaluation& eval : command.evals) {

@@ -1,6 +1,7 @@
 #include "state/queries/item_controls.h"
 
 #include "model/runs/node_faults.h"
+#include "state/queries/item_attempts.h"
 #include "state/queries/items.h"
 #include "state/tables.h"
 
@@ -41,9 +42,15 @@ std::int64_t count_command_starts(const AllocView& alloc) {
     return std::max<std::int64_t>(out, 0);
 }
 
-std::int64_t count_earlier_attempts(const Snapshot& snapshot, const AllocView& alloc) {
+std::vector<std::int64_t> count_earlier_attempts(const Snapshot& snapshot, const AllocView& alloc) {
     const model::Job& job = alloc.job();
-    std::int64_t out = count_requeued_starts(snapshot, alloc);
+    const std::uint32_t own = alloc.name_index();
+    const model::ItemSequence* sequence = alloc.open_sequence();
+    std::vector<std::int64_t> out(sequence != nullptr ? sequence->length : 1);
+    out.front() = count_requeued_starts(snapshot, alloc);
+    const model::RunStep* step = step_of_item(snapshot.tables(), alloc);
+    // Items that have passed run again only in another version, or in another attempt of the step.
+    const bool may_have_passed = job.version > 0 || (step != nullptr && step->since != Index{});
     for (std::uint64_t version = 0; version <= job.version; ++version) {
         const ItemByJob::Key first{
             pair_hash(job.namespace_, job.id),
@@ -52,14 +59,18 @@ std::int64_t count_earlier_attempts(const Snapshot& snapshot, const AllocView& a
             job.create_index,
             version,
             alloc.task_group(),
-            alloc.name_index()
+            own - (may_have_passed ? std::min(own, model::kSequenceItemsMax) : 0)
         };
         ItemByJob::Key last = first;
-        last.placed = alloc.create_index();
-        for (const model::ItemRecord& record :
-             snapshot.tables().items.range<ItemByJob>(first, last)) {
-            const auto attempt = snapshot.alloc(record.alloc_id);
-            out += attempt ? std::max<std::int64_t>(count_command_starts(*attempt), 1) : 1;
+        last.index = own + static_cast<std::uint32_t>(out.size());
+        for (const ItemAttempt attempt :
+             item_attempts(snapshot.tables().items.range<ItemByJob>(first, last))) {
+            if (attempt.index >= own && attempt.index < last.index &&
+                attempt.record->placed < alloc.create_index()) {
+                const auto ran = snapshot.alloc(attempt.alloc_id());
+                out.at(attempt.index - own) +=
+                    ran ? std::max<std::int64_t>(count_command_starts(*ran), 1) : 1;
+            }
         }
     }
     return out;

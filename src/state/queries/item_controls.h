@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <vector>
 
 namespace nl::state {
 
@@ -18,6 +19,7 @@ inline bool is_item_cancelled(const model::RunStep* step, std::uint32_t index) {
 std::int64_t count_command_starts(const AllocView& alloc);
 
 /// Returns how often the allocation's item was started before it, in any version of its job.
-std::int64_t count_earlier_attempts(const Snapshot& snapshot, const AllocView& alloc);
+/// The result has a count for each item of an open sequence, and otherwise one.
+std::vector<std::int64_t> count_earlier_attempts(const Snapshot& snapshot, const AllocView& alloc);
 
 }  // namespace nl::state

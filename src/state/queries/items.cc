@@ -6,6 +6,7 @@
 #include "model/allocation/task_event_words.h"
 #include "model/runs/item_indexes.h"
 #include "model/runs/node_faults.h"
+#include "model/runs/stable_hash.h"
 #include "model/runs/steps.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter_notes.h"
@@ -13,6 +14,7 @@
 #include "state/queries/attempts.h"
 #include "state/queries/continued_work.h"
 #include "state/queries/instances.h"
+#include "state/queries/item_attempts.h"
 #include "state/tables.h"
 
 #include <fmt/format.h>
@@ -30,18 +32,9 @@ namespace {
 
 using model::ItemOutcome;
 using model::ItemRecord;
+using model::stable_hash;
 
 constexpr std::size_t kInputBytesMax = 1024;
-constexpr std::uint64_t kFnvOffset = 14695981039346656037ULL;
-constexpr std::uint64_t kFnvPrime = 1099511628211ULL;
-
-/// FNV-1a. Hashes are stored, so it must not change.
-std::uint64_t stable_hash(std::string_view bytes, std::uint64_t hash = kFnvOffset) {
-    for (const char c : bytes) {
-        hash = (hash ^ static_cast<std::uint8_t>(c)) * kFnvPrime;
-    }
-    return hash;
-}
 
 void append_quoted_input(std::string& out, std::string_view text) {
     out += '"';
@@ -163,11 +156,17 @@ std::vector<VersionOfJob> resumed_versions(const Tables& tables, const model::Jo
     return out;
 }
 
+bool continues(const model::ReusedItem& range, const model::ReusedItem& item) {
+    return item.index == range.index + range.further + 1 &&
+           item.earlier_index == range.earlier_index + range.further + 1 &&
+           item.job_version == range.job_version && item.job_create_index == range.job_create_index;
+}
+
 /// Identifies an item of one version by its input and its index.
 using InputAndIndex = std::pair<std::string_view, std::uint32_t>;
 
 /// Returns the successes of the group's work that no later attempt has overturned.
-std::map<InputAndIndex, const ItemRecord*> earlier_successes(
+std::map<InputAndIndex, ItemAttempt> earlier_successes(
     const Tables& tables, const model::Job& job, const model::TaskGroup& group
 ) {
     const std::uint64_t work = work_hash(job, group);
@@ -175,13 +174,15 @@ std::map<InputAndIndex, const ItemRecord*> earlier_successes(
     // Only the leader decides for a workflow. For other jobs, all servers must agree.
     const bool heeds_interruptions =
         model::is_workflow(job) || feature_level(tables) >= kArrayRepairsLevel;
-    std::map<InputAndIndex, const ItemRecord*> out;
+    std::map<InputAndIndex, ItemAttempt> out;
     for (const VersionOfJob& version : versions | std::views::reverse) {
-        for (const ItemRecord& record : item_records(tables, job.namespace_, job.id, version)) {
+        for (const ItemAttempt attempt :
+             item_attempts(item_records(tables, job.namespace_, job.id, version))) {
+            const ItemRecord& record = *attempt.record;
             if (record.group->name != group.name) {
                 continue;
             }
-            const InputAndIndex key{record.input, record.index};
+            const InputAndIndex key{attempt.input(), attempt.index};
             const bool was_interrupted = heeds_interruptions && !record.started.is_zero() &&
                                          record.outcome != ItemOutcome::Succeeded;
             // Each of these may have overwritten the result.
@@ -189,7 +190,7 @@ std::map<InputAndIndex, const ItemRecord*> earlier_successes(
                 was_interrupted) {
                 out.erase(key);
             } else if (record.outcome == ItemOutcome::Succeeded) {
-                out.insert_or_assign(key, &record);
+                out.insert_or_assign(key, attempt);
             }
         }
     }
@@ -305,6 +306,13 @@ ItemRecord record_of_attempt(const AllocView& alloc, WallTime now) {
         out.peak_memory_bytes = std::max(out.peak_memory_bytes, task.peak_memory_bytes);
         out.stdout_bytes = reported_stdout_bytes(task);
     }
+    if (alloc.passed_items() > 0) {
+        const model::LastItem& last = alloc.details().sequence->last;
+        out.started = out.started + std::clamp(last.delay, Duration{}, hours(1));
+        out.cpu_time = out.cpu_time - std::clamp(last.earlier_cpu_time, Duration{}, out.cpu_time);
+        out.peak_memory_bytes =
+            last.peak_memory_bytes > 0 ? last.peak_memory_bytes : out.peak_memory_bytes;
+    }
     // The node's clock must not decide when the record expires.
     if (out.ended.unix_ns < alloc.create_time() || out.ended > now) {
         const Duration took = out.ended.is_zero() ? now - out.started : out.ended - out.started;
@@ -315,19 +323,43 @@ ItemRecord record_of_attempt(const AllocView& alloc, WallTime now) {
     return out;
 }
 
-const Value::List* inputs_of(const model::TaskGroup& group, const model::RunStep* step) {
+const model::RunStep* step_of_item(const Tables& tables, const AllocView& alloc) {
+    const model::Job& job = alloc.job();
+    const model::Run* run = run_of_items(tables, job.namespace_, job.id, version_of_job(job));
+    return run == nullptr ? nullptr
+                          : tables.run_steps.find<StepByName>({run->id, alloc.task_group()});
+}
+
+const model::StoredInputs* stored_inputs_of(
+    const Tables& tables, const model::Job& job, const model::TaskGroup& group
+) {
+    const std::string_view id = model::stored_inputs_id(group.each);
+    const InputsRow* row =
+        id.empty() ? nullptr : tables.inputs.find<InputsById>({job.namespace_, job.id, id});
+    return row == nullptr ? nullptr : &row->inputs;
+}
+
+model::Inputs inputs_of(
+    const Tables& tables,
+    const model::Job& job,
+    const model::TaskGroup& group,
+    const model::RunStep* step
+) {
+    if (const model::StoredInputs* stored = stored_inputs_of(tables, job, group)) {
+        return model::Inputs(*stored);
+    }
     return (step != nullptr && !step->items.is_null() ? step->items : group.each).as_list();
 }
 
-std::string input_text(const Value::List* inputs, std::uint32_t index) {
-    if (inputs == nullptr || index >= inputs->size()) {
+std::string input_text(const model::Inputs& inputs, std::uint32_t index) {
+    if (index >= inputs.size()) {
         return "";
     }
     std::string out;
-    if (const std::string* text = inputs->at(index).as_string()) {
+    if (const std::string* text = inputs.at(index).as_string()) {
         out = *text;
     } else {
-        append_input(out, inputs->at(index));
+        append_input(out, inputs.at(index));
     }
     if (out.size() <= kInputBytesMax) {
         return out;
@@ -404,18 +436,21 @@ Range<ItemRecord> item_records_since(const Snapshot& snapshot, WallTime since) {
 }
 
 ItemOutcome worst_recorded_outcome(const Tables& tables, const model::Job& job) {
-    std::map<std::pair<std::string_view, std::uint32_t>, ItemOutcome> last;
-    for (const ItemRecord& record :
-         item_records(tables, job.namespace_, job.id, version_of_job(job))) {
-        const auto [known, is_first] =
-            last.try_emplace({record.group->name, record.index}, record.outcome);
-        if (!is_first && known->second != ItemOutcome::Succeeded) {
-            known->second = record.outcome;
+    std::map<std::pair<std::string_view, std::uint32_t>, ItemOutcome> unfinished;
+    std::optional<decltype(unfinished)::key_type> succeeded;
+    for (const ItemAttempt attempt :
+         item_attempts(item_records(tables, job.namespace_, job.id, version_of_job(job)))) {
+        const decltype(unfinished)::key_type item{attempt.record->group->name, attempt.index};
+        if (attempt.record->outcome == ItemOutcome::Succeeded) {
+            succeeded = item;
+            unfinished.erase(item);
+        } else if (item != succeeded) {
+            unfinished[item] = attempt.record->outcome;
         }
     }
     ItemOutcome out = ItemOutcome::Succeeded;
-    for (const auto& [item, outcome] : last) {
-        if (outcome != ItemOutcome::Succeeded && !model::is_failure(out)) {
+    for (const auto& [item, outcome] : unfinished) {
+        if (!model::is_failure(out)) {
             out = outcome;
         }
     }
@@ -437,8 +472,8 @@ std::vector<model::ReusedItem> reusable_items(
     const Tables& tables,
     const model::Job& job,
     const model::TaskGroup& group,
-    const Value::List* inputs,
-    const std::function<bool(const ItemRecord&)>& is_usable
+    const model::Inputs& inputs,
+    const std::function<bool(const ItemAttempt&)>& is_usable
 ) {
     std::vector<model::ReusedItem> out;
     // The members of a gang need each other.
@@ -447,20 +482,26 @@ std::vector<model::ReusedItem> reusable_items(
     }
     auto successes = earlier_successes(tables, job, group);
     std::erase_if(successes, [&](const auto& entry) {
-        return is_usable && !is_usable(*entry.second);
+        return is_usable && !is_usable(entry.second);
     });
     const auto reuse = [&](std::uint32_t index, auto success) {
-        const ItemRecord& record = *success->second;
-        out.push_back(
-            {.index = index,
-             .alloc_id = record.alloc_id,
-             .job_create_index = record.group->job_create_index,
-             .job_version = record.group->job_version,
-             .earlier_index = record.index}
-        );
+        const ItemAttempt attempt = success->second;
         successes.erase(success);
+        const model::ReusedItem item{
+            .index = index,
+            .alloc_id = inputs.is_stored() ? Uuid{} : attempt.alloc_id(),
+            .job_create_index = attempt.record->group->job_create_index,
+            .job_version = attempt.record->group->job_version,
+            .earlier_index = attempt.index
+        };
+        // A million entries would not fit into one command.
+        if (inputs.is_stored() && !out.empty() && continues(out.back(), item)) {
+            ++out.back().further;
+        } else {
+            out.push_back(item);
+        }
     };
-    const std::int64_t count = inputs != nullptr ? std::ssize(*inputs) : group.count;
+    const std::int64_t count = inputs ? std::ssize(inputs) : group.count;
     std::vector<std::uint32_t> others;
     for (std::uint32_t index = 0; index < count; ++index) {
         if (const auto same = successes.find({input_text(inputs, index), index});
@@ -470,7 +511,7 @@ std::vector<model::ReusedItem> reusable_items(
             others.push_back(index);
         }
     }
-    const bool may_move = inputs != nullptr && !model::stores_results_by_index(job, group);
+    const bool may_move = inputs && !model::stores_results_by_index(job, group);
     for (std::size_t i = 0; may_move && i < others.size(); ++i) {
         const std::string input = input_text(inputs, others[i]);
         if (const auto moved = successes.lower_bound({input, 0});

@@ -3,6 +3,7 @@
 // resumed job need not run again.
 
 #include "model/runs/item_record.h"
+#include "model/runs/stored_inputs.h"
 #include "state/snapshot.h"
 
 #include <cstddef>
@@ -14,6 +15,8 @@
 #include <vector>
 
 namespace nl::state {
+
+struct ItemAttempt;
 
 /// Records expire at this age, and the oldest when there are more than so many.
 inline constexpr Duration kItemRecordAge = hours(24) * 30;
@@ -42,11 +45,21 @@ model::DesiredTransition retry_transition(const AllocView& alloc);
 
 /// Returns a record of the allocation, which has ended by `now`, without its group and input.
 model::ItemRecord record_of_attempt(const AllocView& alloc, WallTime now);
-/// Returns the group's fan-out items, or null if it has none or they are not known yet. `step` may
-/// be null.
-const Value::List* inputs_of(const model::TaskGroup& group, const model::RunStep* step);
+/// Returns the step that the allocation belongs to, or null.
+const model::RunStep* step_of_item(const Tables& tables, const AllocView& alloc);
+/// Returns the group's fan-out items, or none if they are not known yet. `step` may be null.
+model::Inputs inputs_of(
+    const Tables& tables,
+    const model::Job& job,
+    const model::TaskGroup& group,
+    const model::RunStep* step = nullptr
+);
+/// Returns the stored inputs that the job's group names, or null.
+const model::StoredInputs* stored_inputs_of(
+    const Tables& tables, const model::Job& job, const model::TaskGroup& group
+);
 /// Returns an item's input as it is recorded. A very long one is cut short, and ends with a hash.
-std::string input_text(const Value::List* inputs, std::uint32_t index);
+std::string input_text(const model::Inputs& inputs, std::uint32_t index);
 /// Returns a hash of what the group's items execute, without resources, limits and placement.
 std::uint64_t work_hash(const model::Job& job, const model::TaskGroup& group);
 
@@ -82,13 +95,13 @@ const model::Run* run_of_items(
 
 /// Returns the items that have succeeded with the same work and input, in the run before `job` or
 /// in one that this run resumed. `is_usable`, unless it is empty, is asked about each such success.
-/// The result is ordered by index.
+/// The result is ordered by index. For stored inputs, its entries are ranges.
 std::vector<model::ReusedItem> reusable_items(
     const Tables& tables,
     const model::Job& job,
     const model::TaskGroup& group,
-    const Value::List* inputs,
-    const std::function<bool(const model::ItemRecord&)>& is_usable = {}
+    const model::Inputs& inputs,
+    const std::function<bool(const ItemAttempt&)>& is_usable = {}
 );
 /// Returns the items that this version does not run. `step` is the group's step, or null if the
 /// job is not a workflow.

@@ -1,5 +1,6 @@
 #include "state/queries/run_values.h"
 
+#include "state/queries/items.h"
 #include "state/tables.h"
 
 #include <utility>
@@ -99,11 +100,7 @@ ValueMap values_of_run(const Snapshot& snapshot, const model::Run& run) {
 
 Value item_of(const Snapshot& snapshot, const AllocView& alloc, const model::Run& run) {
     const model::RunStep* step = snapshot.run_step(run.id, alloc.task_group());
-    const Value& items =
-        step != nullptr && !step->items.is_null() ? step->items : alloc.group().each;
-    const Value::List* list = items.as_list();
-    return list != nullptr && alloc.name_index() < list->size() ? (*list)[alloc.name_index()]
-                                                                : Value();
+    return inputs_of(snapshot.tables(), alloc.job(), alloc.group(), step).at(alloc.name_index());
 }
 
 }  // namespace nl::state

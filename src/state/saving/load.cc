@@ -220,6 +220,7 @@ private:
             item_group_ = row.group;
         }
         row.group = item_group_;
+        tables_.passed_items += row.passed.size();
         table.insert(heap_, row_of(std::move(row)));
         return {};
     }

@@ -237,7 +237,8 @@ std::uint64_t state_hash(const Snapshot& snapshot) {
     const bool has_records = stores_instance_records(tables);
     visit_tables(tables, [&](TableId id, const auto& table) {
         // A state without item records keeps the hash that earlier releases compute.
-        if ((id == kStickyDiskTable && !has_records) || (id == kItemTable && table.size() == 0)) {
+        if ((id == kStickyDiskTable && !has_records) ||
+            ((id == kItemTable || id == kInputsTable) && table.size() == 0)) {
             return;
         }
         hash.add_number(static_cast<std::uint64_t>(id));

@@ -146,7 +146,7 @@ def test_the_environment_and_the_arguments_arrive_unchanged(agent, tmp_path):
 
 def test_bad_input_gets_a_clear_error(agent, tmp_path):
     assert "node node1 cannot run nosuchprogram" in here(agent, "nosuchprogram", "x", code=127).stderr
-    assert "0 inputs" in here(agent, "-each-line", "-", "true", input="\r\n", code=1).stderr
+    assert "has no inputs" in here(agent, "-each-line", "-", "true", input="\r\n", code=1).stderr
     assert "-upload" in here(agent, "-upload", ".", "true", cwd=tmp_path, code=2).stderr
     assert "limit is 524288" in here(agent, *(f"-env=V{n}={'x' * 100_000}" for n in range(6)), "true", code=1).stderr
     assert "requires -here" in submit(agent, "-each-line", "-", "true").stderr

@@ -29,6 +29,9 @@ export interface Items {
   Running: number;
   Succeeded: number;
   Failed: number;
+  Stopped?: number;
+  Cancelled?: number;
+  /** A large array lists only the first items of each outcome. */
   Items: Item[];
 }
 
@@ -59,7 +62,7 @@ export const opensOnItems = (job: Job): boolean => isArray(job) && job.TaskGroup
 
 /** The servers cancel single items only in a list of inputs. */
 export const hasCancellableItems = (job: Job): boolean =>
-  opensOnItems(job) && !job.Gang && Array.isArray(job.TaskGroups?.[0]?.Each);
+  opensOnItems(job) && !job.Gang && typeof (job.TaskGroups?.[0]?.Each ?? '') === 'object';
 
 /** Returns an array of one group with other limits for its main task. `time` is in nanoseconds. */
 export function withLimits(job: Job, time: number | null, memory: number): Job {
@@ -141,6 +144,22 @@ export function arrange(items: Item[]) {
   const others = items.filter((one) => !hasFailed(one)).sort((a, b) => rankOf(a) - rankOf(b));
   const list = [...failures.flatMap((one) => one.items), ...others];
   return { list, failures, kinds: groupBy(list, kindOf) };
+}
+
+/** Returns how many items of a kind there are, although the list may be a sample. */
+export function countOf(kind: ItemGroup, items: Items): number {
+  if (items.Items.length === items.Total) return kind.items.length;
+  const { Failed: failed, Running: running, Waiting: waiting, Succeeded: succeeded } = items;
+  const lost = items.Items.filter((one) => one.Outcome === 'lost').length;
+  const totals: Record<string, number> = {
+    failed,
+    running,
+    waiting,
+    succeeded,
+    cancelled: items.Cancelled ?? 0,
+    stopped: (items.Stopped ?? 0) - (items.Cancelled ?? 0) - lost,
+  };
+  return totals[kind.name] ?? kind.items.length;
 }
 
 /** The pace comes from so many items, so that it follows a change in the free capacity. */

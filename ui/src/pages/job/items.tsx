@@ -7,6 +7,7 @@ import { bytes, duration } from '../../logic/format';
 import {
   arrange,
   commandFacts,
+  countOf,
   hasCancellableItems,
   type Item,
   type ItemGroup,
@@ -139,14 +140,14 @@ function Progress({ job, items, kinds, isPaused }: ProgressProps) {
     >
       <div class="bar items-bar" aria-hidden="true">
         {filled.map((one) => (
-          <i key={one.name} class={tone(one)} style={{ width: `${(100 * one.items.length) / items.Total}%` }} />
+          <i key={one.name} class={tone(one)} style={{ width: `${(100 * countOf(one, items)) / items.Total}%` }} />
         ))}
       </div>
       <div class="items-counts">
         {kinds.map((one) => (
           <Action key={one.name} kind="quiet" pressed={param('only') === one.name} onClick={() => toggle(one.name)}>
             <StatusIcon tone={tone(one)} />
-            {count(one.items.length)} {one.name}
+            {count(countOf(one, items))} {one.name}
           </Action>
         ))}
       </div>
@@ -197,7 +198,7 @@ function Failures({ job, failures }: { job: Job; failures: ItemGroup[] }) {
 export default function JobItems({ job, row, allocations }: JobTabProps) {
   const { data, error } = useRead<Items>(
     `/v1/job/${encodeURIComponent(job.ID)}/items`,
-    { namespace: job.Namespace },
+    { namespace: job.Namespace, sample: 'true' },
     { every: row?.job.Status === 'dead' ? READ_ENDED_MS : READ_MS },
   );
   const { list, failures, kinds } = useMemo(() => arrange(data?.Items ?? []), [data]);
@@ -230,7 +231,7 @@ export default function JobItems({ job, row, allocations }: JobTabProps) {
       )}
       {failures.length > 0 && <Failures job={job} failures={failures} />}
       <Section
-        title={only ? `Items: ${only}` : 'All items'}
+        title={only ? `Items: ${only}` : list.length < data.Total ? 'The first items of each outcome' : 'All items'}
         aside={
           only && (
             <Action kind="quiet" onClick={() => toggle(only)}>

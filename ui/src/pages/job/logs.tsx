@@ -53,7 +53,7 @@ function Logs({ job, allocations }: Pick<JobTabProps, 'job' | 'allocations'>) {
   const feed = found ?? followed;
   const { data: listed } = useRead<Items>(
     isArray(job) ? `/v1/job/${encodeURIComponent(job.ID)}/items` : '',
-    { namespace: job.Namespace },
+    { namespace: job.Namespace, sample: 'true' },
     { topics: ['Allocation'], owner: job.ID },
   );
   const inputs = useMemo(() => new Map(listed?.Items.map((one) => [one.AllocID, one.Input])), [listed]);
