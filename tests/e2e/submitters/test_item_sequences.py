@@ -12,7 +12,7 @@ from team import needs_machines, team_machines
 pytestmark = needs_machines
 SEEDS = range(1, 21) if "NL_LONG" in os.environ else [1]
 # A long array needs this time on a busy machine.
-PATIENCE = 8 * DEADLINE
+ARRAY_TIMEOUT = 8 * DEADLINE
 
 
 @pytest.fixture(scope="module")
@@ -29,7 +29,7 @@ def lab(machine):
 
 
 def job(lab, words, code=0):
-    return lab.sh("one", f"nomad-lite job {words}", code=code, deadline=PATIENCE)
+    return lab.sh("one", f"nomad-lite job {words}", code=code, deadline=ARRAY_TIMEOUT)
 
 
 def submit(lab, count, script, flags=""):
@@ -80,7 +80,7 @@ def test_each_item_has_its_own_output_variables_and_record(lab):
 
     # The node retains the output, and the servers the records.
     job(lab, f"stop -purge -yes {name}")
-    until("the allocations to go", lambda: lab.cli("system", "gc") and lab.call("one", "GET", f"/v1/allocation/{min(allocations)}")[0] == 404, PATIENCE)
+    until("the allocations to go", lambda: lab.cli("system", "gc") and lab.call("one", "GET", f"/v1/allocation/{min(allocations)}")[0] == 404, ARRAY_TIMEOUT)
     until("the retained log", lambda: lab.call("one", "GET", log) == (200, own.stdout))
     assert [one["Input"] for one in items(lab, name)["Items"]] == [str(i) for i in range(1000)]
 
@@ -137,7 +137,7 @@ def test_slurms_commands_show_a_large_array(lab):
     pending = [*range(3, 1002, 2), 60001]
     assert lab.sh("one", f"nomad-lite slurm squeue -h -r -j {number} -o %K").stdout.split() == [str(i) for i in pending]
     lab.sh("one", f"nomad-lite slurm scontrol release {number}")
-    until("the array's end", lambda: not lab.sh("one", f"nomad-lite slurm squeue -h -j {number}").stdout, PATIENCE)
+    until("the array's end", lambda: not lab.sh("one", f"nomad-lite slurm squeue -h -j {number}").stdout, ARRAY_TIMEOUT)
     assert sorted(lines(lab, "ran")) == sorted(f"{i} {int(number) + (i - 3) // 2}" for i in pending)
     assert collections.Counter(lab.sh("one", f"nomad-lite slurm sacct -nXP -j {number} -o State").stdout.split())["COMPLETED"] == len(pending)
 
@@ -195,7 +195,7 @@ class History:
         self.draw.shuffle(actions)
         for action in actions:
             goal = min(len(lines(self.lab, "ran")) + self.draw.randrange(60, 150), self.count - 20)
-            until(f"progress before {action.__name__}", lambda goal=goal: len(lines(self.lab, "ran")) >= goal, PATIENCE)
+            until(f"progress before {action.__name__}", lambda goal=goal: len(lines(self.lab, "ran")) >= goal, ARRAY_TIMEOUT)
             if counts(self.lab, self.name)["Waiting"] > 0:
                 action()
         job(self.lab, f"wait {self.name}", code=None)
