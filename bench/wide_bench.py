@@ -644,7 +644,8 @@ def refusals() -> None:
 
 def run_section(program: str, name: str) -> int:
     directory = tempfile.mkdtemp(prefix="nl-wide-")
-    namespaces = ["timeout", "-s", "KILL", "3600" if name == "million" else "240", "unshare", "--net", "--mount", "--pid", "--uts", "--fork", "--kill-child", "--mount-proc"]
+    seconds = "3600" if name == "million" else "240"
+    namespaces = ["timeout", "-s", "KILL", seconds, "unshare", "--net", "--mount", "--pid", "--uts", "--fork", "--kill-child", "--mount-proc"]
     # The shell is the first process, and reaps the orphans.
     command = [*namespaces, "bash", "-c", '"$@"; exit', "-", sys.executable, os.path.abspath(__file__), program, name]
     try:
