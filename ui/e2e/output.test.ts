@@ -86,7 +86,10 @@ test('each view shows, searches and saves all output, or says what is missing', 
   await jump(page, '/ui/jobs/many@default');
   await page.getByLabel('Filter items').fill('data/1.csv');
   await page.getByRole('link', { name: 'data/1.csv' }).click();
-  await page.locator('#main').getByText(/no output|nothing was printed/).waitFor();
+  await page
+    .locator('#main')
+    .getByText(/no output|nothing was printed/)
+    .waitFor();
   await check();
 });
 
