@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(nomad_lite VERSION 0.7.0 LANGUAGES CXX C)
+project(nomad_lite VERSION 0.8.0 LANGUAGES CXX C)
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)

@@ -44,7 +44,7 @@ struct ServerArgs {
 int run_server(const ServerArgs& args);
 
 /// Our version, and the version of Nomad whose API this is.
-inline constexpr const char* kVersion = "0.7.0";
+inline constexpr const char* kVersion = "0.8.0";
 inline constexpr const char* kNomadVersion = "2.0.6";
 /// The commit it was built from, 12 digits; empty where the build could not tell
 /// (NlRevision.cmake).
