@@ -364,12 +364,17 @@ Outcome passed_item_logs(
 }
 
 Outcome logs(const Request& request, const PathValues& path, const Context& context) {
-    if (const auto place = model::sequence_place(Uuid::parse(path[0]).value_or(Uuid{}))) {
-        return passed_item_logs(request, *place, context);
+    std::string id(path[0]);
+    if (const auto place = model::sequence_place(Uuid::parse(id).value_or(Uuid{}))) {
+        const auto shared = context.state.alloc(place->alloc);
+        if (!shared || !is_last_item(*shared, place->position)) {
+            return passed_item_logs(request, *place, context);
+        }
+        id = place->alloc.str();
     }
     bool plain = false;
     // Nodes keep logs longer than the servers know of their allocations.
-    if (const std::optional<Uuid> forgotten = collected_alloc_id(path[0], context)) {
+    if (const std::optional<Uuid> forgotten = collected_alloc_id(id, context)) {
         CallRequest asked;
         asked.method = CallMethod::Logs;
         asked.alloc_id = *forgotten;
@@ -380,7 +385,7 @@ Outcome logs(const Request& request, const PathValues& path, const Context& cont
             path[0], asked, std::move(mistake), std::move(std::get<Stream>(stream)), context
         );
     }
-    NL_TRY(auto call, alloc_call(CallMethod::Logs, path[0], context));
+    NL_TRY(auto call, alloc_call(CallMethod::Logs, id, context));
     CallRequest& asked = call.request;
     if (std::optional<Response> mistake = read_log_params(request, asked, plain)) {
         return std::move(*mistake);

@@ -123,7 +123,7 @@ public:
     explicit RetainedLogList(std::vector<Uuid> nodes)
         : nodes_(std::move(nodes)), open_(nodes_.size()) {}
 
-    /// To its readers, a passed item looks like an allocation that was garbage-collected.
+    /// To its readers, an item of a sequence looks like an allocation that was garbage-collected.
     static std::string of_passed_item(const state::AllocView& alloc, std::uint32_t position) {
         protocol::KeptLogs logs;
         logs.alloc_id = model::item_id({alloc.id(), position});
@@ -205,7 +205,7 @@ Outcome list_kept_logs(const Request& request, const PathValues&, const Context&
     }
     const auto place = model::sequence_place(Uuid::parse(prefix).value_or(Uuid{}));
     if (const auto alloc = place ? context.state.alloc(place->alloc) : std::nullopt;
-        alloc && place->position < alloc->passed_items() &&
+        alloc && place->position <= alloc->passed_items() &&
         may_read_logs(context, alloc->namespace_())) {
         return json_response(RetainedLogList::of_passed_item(*alloc, place->position));
     }

@@ -93,6 +93,10 @@ std::optional<PassedOutput> take_passed_output(std::string_view& log) {
     return out;
 }
 
+bool is_last_item(const state::AllocView& alloc, std::uint32_t position) {
+    return alloc.open_sequence() == nullptr && position == alloc.passed_items();
+}
+
 protocol::CallRequest passed_log_request(const Uuid& alloc, const std::string& task) {
     protocol::CallRequest out;
     out.method = protocol::CallMethod::Logs;

@@ -27,6 +27,10 @@ struct PassedOutput {
 /// Removes the first output from `log` if it is complete. The result points into the same bytes.
 std::optional<PassedOutput> take_passed_output(std::string_view& log);
 
+/// Returns true for the position at which the allocation's sequence has closed. That item's output
+/// is in the task's own logs.
+bool is_last_item(const state::AllocView& alloc, std::uint32_t position);
+
 /// Returns the call that reads the whole log in which the wanted output is.
 protocol::CallRequest passed_log_request(const Uuid& alloc, const std::string& task);
 

@@ -127,14 +127,23 @@ std::vector<const char*> log_types(const JobLogsQuery& requested, bool has_passe
 std::vector<TaskOutput> outputs_of(const Context& c, const JobLogsQuery& requested) {
     const auto job = c.state.job(requested.namespace_, requested.job_id);
     std::vector<AllocView> allocs;
-    for (const AllocView alloc : c.state.allocs_of_job(requested.namespace_, requested.job_id)) {
+    const auto add = [&](const AllocView& alloc) {
         if ((job == nullptr || alloc.job().create_index == job->create_index) &&
             !(requested.only_unsuccessful && has_completed_in_time(alloc)) &&
             (alloc.open_sequence() == nullptr || alloc.client_terminal()) &&
-            (requested.alloc.is_nil() || requested.alloc == alloc.id()) &&
             (requested.group.empty() || requested.group == alloc.task_group())) {
             allocs.push_back(alloc);
         }
+    };
+    if (requested.alloc.is_nil()) {
+        for (const AllocView alloc :
+             c.state.allocs_of_job(requested.namespace_, requested.job_id)) {
+            add(alloc);
+        }
+    } else if (const auto one = c.state.alloc(requested.alloc);
+               one && one->namespace_() == requested.namespace_ &&
+               one->job_id() == requested.job_id) {
+        add(*one);
     }
     std::ranges::sort(allocs, std::greater(), [](const AllocView& alloc) {
         return std::pair(alloc.create_index(), alloc.id());
@@ -617,6 +626,13 @@ Outcome job_logs(const Request& request, const PathValues& path, const Context& 
     if (context.state.job(requested.namespace_, requested.job_id) == nullptr && log_nodes.empty()) {
         return text_response(404, "job not found");
     }
+    if (const auto alloc = context.state.alloc(requested.alloc)) {
+        log_nodes.clear();
+        if (!requested.whole_sequence && requested.passed &&
+            is_last_item(*alloc, *requested.passed)) {
+            requested.passed.reset();
+        }
+    }
     std::vector<TaskOutput> outputs = outputs_of(context, requested);
     const auto rest =
         outputs.begin() +
@@ -629,6 +645,7 @@ Outcome job_logs(const Request& request, const PathValues& path, const Context& 
     }
     for (const Uuid& node : log_nodes) {
         sources.calls.push_back(request_job_logs(node, requested.namespace_, requested.job_id));
+        sources.calls.back().request.path = requested.alloc.is_nil() ? "" : requested.alloc.str();
     }
     sources.begin_more = std::make_shared<std::function<void(NodeSource)>>();
     Stream stream;

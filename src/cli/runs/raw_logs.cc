@@ -230,19 +230,26 @@ private:
     }
 
     /// Reads the output of a whole sequence at once. Returns null unless it has all of the item's.
-    const std::string* passed_output(const model::JobItem& item) {
+    const std::string* passed_output(const model::JobItem& item, const std::string& task) {
         const auto place = model::sequence_place(item.alloc_id);
-        if (!place || stream_ != "stdout") {
+        if (!place) {
             return nullptr;
         }
         const std::string id = item.alloc_id.str();
         if (std::exchange(read_sequence_, place->alloc) != place->alloc) {
-            sequence_output_ = for_display(
-                read_job_logs(api_, id_, {{"alloc", id}, {"sequence", "true"}, {"type", stream_}})
-            );
+            auto read =
+                read_job_logs(api_, id_, {{"alloc", id}, {"sequence", "true"}, {"type", stream_}});
+            // Standard error has no recorded size. A failure has the allocation's own ID, and only
+            // an item's own route tells a deleted log from an empty one.
+            has_sequence_errors_ = stream_ == "stderr" && read &&
+                                   !read->contains(place->alloc.str()) &&
+                                   LogCursor({id, task, stream_})
+                                       .copy(context_.env(), api_, false, [](std::string_view) {});
+            sequence_output_ = for_display(std::move(read));
         }
         const std::string& output = sequence_output_[id];
-        return std::ssize(output) == item.stdout_bytes ? &output : nullptr;
+        return has_sequence_errors_ || std::ssize(output) == size_of_output(item) ? &output
+                                                                                  : nullptr;
     }
 
     /// Waits for the item's end, and copies its output meanwhile. Returns nullopt if no byte has
@@ -335,7 +342,7 @@ private:
         if (size == 0) {
             return {};
         }
-        if (const std::string* output = passed_output(item)) {
+        if (const std::string* output = passed_output(item, task)) {
             context_.env().out(*output);
             return {};
         }
@@ -365,6 +372,8 @@ private:
     model::JobItems items_;
     Uuid read_sequence_;
     std::map<std::string, std::string> sequence_output_;
+    /// True if that has all of the sequence's standard error.
+    bool has_sequence_errors_{};
     std::int64_t missing_{};
     std::int64_t failed_{};
     /// Standard error of the current item has been shown while it ran.

@@ -420,7 +420,13 @@ std::vector<protocol::KeptLogs> LogCatalog::find(const protocol::CallRequest& re
     };
     std::vector<protocol::KeptLogs> out;
     const std::lock_guard lock(mutex_);
-    for (auto at = order_.rbegin(); at != order_.rend() && out.size() < kFoundMax; ++at) {
+    if (const auto id = Uuid::parse(requested.path)) {
+        if (const auto at = retained_.find(*id); at != retained_.end() && matches(at->second)) {
+            out.push_back(at->second);
+        }
+        return out;
+    }
+    for (auto at = order_.rbegin(); at != order_.rend(); ++at) {
         if (const protocol::KeptLogs& about = retained_.at(at->second); matches(about)) {
             out.push_back(about);
         }

@@ -25,8 +25,6 @@ class LogCatalog {
 public:
     /// The maximum number of allocations with retained logs, regardless of the rules.
     static constexpr std::size_t kKeptMax = 20'000;
-    /// The maximum number of results from `find`.
-    static constexpr std::size_t kFoundMax = 1000;
     /// Logs that are retained for at most this long, and for no number of runs, yield to a full
     /// disk.
     static constexpr Duration kBriefRetention = minutes(10);

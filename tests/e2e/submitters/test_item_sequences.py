@@ -71,6 +71,10 @@ def test_each_item_has_its_own_output_variables_and_record(lab):
     assert listed[400]["EndTime"] - listed[400]["StartTime"] >= 1.4e9 and all(one["CPUTime"] < 1e8 for one in listed)
     assert lab.get(f"/v1/job/{name}/summary?namespace=user.one")["Summary"]["run"]["Complete"] == 999
 
+    assert job(lab, f"logs -raw -stderr {name}").stdout == "".join(f"err {i}\n" for i in range(1000))
+    slow = next(words[3] for words in seen if words[0] == "400")
+    assert lab.sh("one", f"nomad-lite alloc logs -stdout {slow}").stdout == "out 400\n"
+
     passed = next(one for one in listed if one["AllocID"] not in allocations)
     own = job(lab, f"logs {name} {passed['Input']}")
     assert (own.stdout, own.stderr) == (f"out {passed['Index']}\n", f"err {passed['Index']}\n")
