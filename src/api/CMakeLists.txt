@@ -1,5 +1,5 @@
 nl_module(api pure PRECOMPILE api/routes.h api/status.h api/handling/body.h api/handling/listing.h api/handling/writing.h
-  DEPS base crypto env hcl expr model wire jobspec policy audit request protocol acme raft state sched storage server client)
+  DEPS base crypto env hcl expr model overlay wire jobspec policy audit request protocol acme raft state sched storage server client)
 
 # The web interface becomes a source of this module.
 set(NL_UI "$ENV{NL_UI}" CACHE STRING "Build the web interface: ON, or OFF for a single plain page")

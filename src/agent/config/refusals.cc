@@ -224,7 +224,9 @@ private:
                                 const Found& found,
                                 const std::string& what,
                                 const std::string& line) {
-            if (!block.contains(option)) {
+            if (option == std::string_view("volumes")
+                    ? !block_option(block, option).contains("enabled")
+                    : !block.contains(option)) {
                 add(fmt::format("{}-{}", driver, option),
                     found,
                     "be refused " + what,
@@ -304,7 +306,7 @@ std::vector<model::NodeProblem> default_refusals(const Config& config, const Ref
     return Refusals(config, facts).list();
 }
 
-std::vector<std::string> volume_notices(const Config& config, const api::JobNeeds& needs) {
+std::vector<std::string> upgrade_notices(const Config& config, const api::JobNeeds& needs) {
     std::vector<std::string> out;
     const auto add = [&](std::string_view kind, std::string_view change) {
         const auto found = needs.kinds.find(std::string(kind));
@@ -331,6 +333,27 @@ std::vector<std::string> volume_notices(const Config& config, const api::JobNeed
     add(need::kCanaryVolume,
         "will be updated without canaries, and a changed job file with a canary will be refused. "
         "Remove it, or, if two versions may share the files");
+    if (const auto sites = needs.kinds.find(std::string(need::kProtectedPort));
+        sites != needs.kinds.end() && config.client) {
+        const std::vector<std::string>& jobs = sites->second.begin()->second;
+        out.push_back(fmt::format(
+            "Other machines will reach the sites with basic_auth or allow_ips{} only through a "
+            "load "
+            "balancer or the private network. If one calls an instance directly, give the port a "
+            "static number first.",
+            jobs.empty() ? "" : fmt::format(", such as {},", fmt::join(jobs, ", "))
+        ));
+    }
+    for (const char* name : {"nomad-driver-podman", "containerd-driver"}) {
+        if (config.plugin.contains(name) && !config.plugin.at(name).config.contains("allow_caps")) {
+            out.push_back(fmt::format(
+                "New containers of {} will lack the capability net_raw, which ping may need, "
+                "unless "
+                "allow_caps lists it.",
+                name
+            ));
+        }
+    }
     return out;
 }
 

@@ -25,8 +25,7 @@ struct RefusalFacts {
 /// Each problem's `fix` has lines for the agent's configuration. It reads the machine's files.
 std::vector<model::NodeProblem> default_refusals(const Config& config, const RefusalFacts& facts);
 
-/// Describes what an upgrade changes for the services that write this node's volumes. Nothing has
-/// to be done before it.
-std::vector<std::string> volume_notices(const Config& config, const api::JobNeeds& needs);
+/// Describes what an upgrade changes for this node's jobs without refusing them.
+std::vector<std::string> upgrade_notices(const Config& config, const api::JobNeeds& needs);
 
 }  // namespace nl::agent

@@ -10,6 +10,7 @@
 #include "base/value_access.h"
 #include "jobspec/driver_options.h"
 #include "model/allocation/volume_claim.h"
+#include "overlay/protected_ports.h"
 #include "server/backups/store_mounts.h"
 #include "wire/value_json.h"
 
@@ -245,6 +246,9 @@ void JobNeeds::add(const model::Job& job, const model::Node* node, const StoreOw
         if (!excludes(group) && std::ranges::none_of(group.tasks, excludes)) {
             for (const model::Task& task : group.tasks) {
                 add_task_needs(task, record);
+            }
+            if (!overlay::protected_port_labels(group).empty()) {
+                record(need::kProtectedPort, "");
             }
             if (node != nullptr) {
                 add_volume_needs(job, group, *node, record);

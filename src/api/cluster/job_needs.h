@@ -29,6 +29,8 @@ inline constexpr std::string_view kStore = "store";
 inline constexpr std::string_view kStaticVolume = "static_volume";
 /// A service's canaries would write the claimed volume that the value names.
 inline constexpr std::string_view kCanaryVolume = "canary_volume";
+/// A site with access rules has a dynamic port, which other machines can no longer call.
+inline constexpr std::string_view kProtectedPort = "protected_port";
 inline constexpr std::string_view kTaskApi = "task_api";
 /// An isolated task without an image inherits variables. The value is one that it names, or "".
 inline constexpr std::string_view kVariable = "variable";

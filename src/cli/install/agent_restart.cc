@@ -180,7 +180,7 @@ Result<void> AgentRestart::check_defaults() const {
     );
     print_problems(context_->ui(), refusals);
     if (changes_defaults && needs) {
-        for (const std::string& notice : agent::volume_notices(*config_, *needs)) {
+        for (const std::string& notice : agent::upgrade_notices(*config_, *needs)) {
             context_->line("{}", notice);
         }
     }

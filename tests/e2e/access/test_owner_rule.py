@@ -142,6 +142,24 @@ NEEDS = """job "%s" {
   }
 }
 """
+PROTECTED_SITE = """job "office" {
+  group "g" {
+    count = 0
+    network {
+      port "http" {}
+    }
+    service {
+      provider = "nomad"
+      port     = "http"
+      publish {
+        hosts     = ["office.test"]
+        allow_ips = ["10.9.0.3"]
+      }
+    }
+    task "t" { run = "true" }
+  }
+}
+"""
 MOUNTS_STORE = """job "files" {
   group "g" {
     count = 0
@@ -160,13 +178,14 @@ def test_an_upgrade_stops_until_its_printed_lines_are_added(tmp_path):
     with Cluster() as cluster:
         ports = ON_LOOPBACK.replace("http = 0", f"http = {free_port()}").replace("rpc = 0", f"rpc = {free_port()}")
         machine = Machine(cluster, "a", ports + f'client {{\nhost_volume "shared" {{\npath = "{tmp_path}"\n}}\n}}\n'
-                          'plugin "nomad-driver-podman" {\nconfig {\nsocket_path = "/nonexistent"\n}\n}\n')
+                          'plugin "nomad-driver-podman" {\nconfig {\nsocket_path = "/nonexistent"\nvolumes {\nselinuxlabel = "z"\n}\n}\n}\n')
         machine.environment["LICENSE_SERVER"] = "secret"
         machine.cli("install", program=LAST_RELEASE)
         until("the node", machine.start().ready_nodes)
         machine.cli("job", "run", "-detach", "-", given=NEEDS % ("nightly", "", "sdx"))
         machine.cli("job", "run", "-detach", "-", given=NEEDS % ("elsewhere", 'datacenters = ["other"]', "sdy"))
         machine.cli("job", "stop", "-detach", "nightly")
+        machine.cli("job", "run", "-detach", "-", given=PROTECTED_SITE)
         machine.cli("operator", "store", "apply", "-", given='volume {\nname = "shared"\n}\n')
         machine.cli("acl", "policy", "apply", "ci", "-", given='namespace "default" { policy = "write" }\nhost_volume "*" { policy = "write" }')
         token = json.loads(machine.cli("acl", "token", "create", "-json", "-policy", "ci").stdout)["SecretID"]
@@ -179,6 +198,7 @@ def test_an_upgrade_stops_until_its_printed_lines_are_added(tmp_path):
         assert sorted(listed) == ["default-" + name for name in ("config-files", "credentials", "docker-allow_devices", "docker-allow_security_opts",
                                                                  "podman-allow_caps", "podman-allow_privileged", "podman-volumes", "store", "variables")]
         assert "default/nightly" in done.stdout and "sdy" not in done.stdout and "UNSET" not in done.stdout and '"/dev/fuse"' in done.stdout
+        assert "allow_ips, such as default/office," in done.stdout and "net_raw" in done.stdout
 
         machine.cli("install", "-force", program=new)
         machine.terminate()
