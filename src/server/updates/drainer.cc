@@ -64,6 +64,19 @@ bool is_cleaning_up(const state::AllocView& alloc) {
            });
 }
 
+/// Returns true for a successor that has yet to take over. A move would stop it at once, and a full
+/// cluster would then have to stop its predecessor too.
+bool is_on_trial(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+    return std::ranges::any_of(
+        snapshot.allocs_of_job(alloc.namespace_(), alloc.job_id()),
+        [&](const state::AllocView& old) {
+            const model::AllocReplacement* record = old.details().replacement.get();
+            return record != nullptr && record->pending && record->successor == alloc.id() &&
+                   !old.terminal();
+        }
+    );
+}
+
 bool is_forced(const model::DrainStrategy& strategy, WallTime wall) {
     return strategy.deadline.ns < 0 ||
            (!strategy.force_deadline.is_zero() && strategy.force_deadline <= wall);
@@ -261,7 +274,8 @@ private:
             return;
         }
         std::int64_t& room = budget_of(alloc);
-        if (!asked_to_migrate(alloc) && !alloc.server_terminal() && room > 0) {
+        if (!asked_to_migrate(alloc) && !alloc.server_terminal() && room > 0 &&
+            !is_on_trial(snapshot_, alloc)) {
             --room;
             move(alloc, false);
         }

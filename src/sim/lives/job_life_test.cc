@@ -109,6 +109,8 @@ TEST(JobLife, EveryWaitEndsOrIsNamedOnFullNodes) {
     EXPECT_EQ(run_instances(1280228, faults).violation, "");
     // A failed allocation must not displace its running successor.
     EXPECT_EQ(run_instances(1280380, faults).violation, "");
+    // A drain meets a successor that is about to take over.
+    EXPECT_EQ(run_instances(1148, faults).violation, "");
     // A repeated edit is a rollback.
     EXPECT_EQ(run_instances(1250024, faults).violation, "");
 }
