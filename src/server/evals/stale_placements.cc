@@ -42,7 +42,9 @@ bool has_array_changed(const state::Snapshot& snapshot, const model::Job& planne
                                 !state::commands::has_same_item_limits(
                                     stored->task_groups.front(), planned.task_groups.front()
                                 );
-    return has_new_limits || sched::has_reached_failure_limit(snapshot, *stored);
+    const model::JobSummary* summary = snapshot.job_summary(planned.namespace_, planned.id);
+    return has_new_limits || (summary != nullptr && summary->paused) ||
+           sched::has_reached_failure_limit(snapshot, *stored);
 }
 
 }  // namespace

@@ -1,16 +1,20 @@
 // Tests numbers, dependencies, holds and the cancelling and requeueing of items through the leader
 // and the scheduler, in virtual time.
 
+#include "model/runs/stored_inputs.h"
 #include "model/runs/submission_numbers.h"
 #include "model/runs/submitted.h"
 #include "model/runs/submitter.h"
+#include "server/evals/stale_placements.h"
 #include "server/nodes/node_evals.h"
 #include "server/runs/job_items.h"
 #include "server/testing/cluster.h"
 #include "server/testing/operator.h"
 #include "state/commands/alloc.h"
+#include "state/commands/children.h"
 #include "state/commands/run.h"
 #include "state/commands/settings.h"
+#include "state/queries/items.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -36,7 +40,7 @@ public:
                 name + std::string(static_cast<std::size_t>(alloc.item_restarts), '+')
             );
             return server::testing::FakeFate{
-                .ends_after = seconds(10),
+                .ends_after = item_time,
                 .ends_with = failing.contains(name) ? Status::Failed : Status::Complete
             };
         };
@@ -46,6 +50,7 @@ public:
         row.node_resources->cpu->reservable_cpu_cores = {0, 1};
         row.attributes["driver.user"] = "1";
         row.attributes[model::kItemCoresAttribute] = "true";
+        row.attributes[model::kSequencesAttribute] = "true";
         row.drivers[model::kUserDriver] = {.detected = true, .healthy = true};
         node = &cluster.add_node(row);
     }
@@ -74,6 +79,13 @@ public:
         }
         return job;
     }
+    void submit_short_items(std::int64_t count) {
+        ASSERT_TRUE(cluster.command(state::commands::ClusterMetaSet{.feature_level = 15}));
+        item_time = milliseconds(50);
+        model::Job job = submitted_array(count);
+        job.task_groups[0].tasks[0].restart_policy = model::RestartPolicy{};
+        submit(std::move(job));
+    }
     static model::Job with_memory(model::Job job, std::int64_t memory_mb) {
         job.task_groups[0].tasks[0].resources->memory_mb = memory_mb;
         return job;
@@ -87,6 +99,11 @@ public:
 
     void submit(model::Job job, bool holds = false) {
         state::commands::JobRegister registration;
+        Value& each = job.task_groups[0].each;
+        if (each.as_list() != nullptr && each.as_list()->size() > model::kListedInputsMax) {
+            registration.inputs = model::pack_inputs(*each.as_list());
+            each = model::each_of(*registration.inputs);
+        }
         registration.hold = holds;
         registration.resume = cluster.snapshot().job("default", job.id) != nullptr;
         if (!registration.resume) {
@@ -171,11 +188,51 @@ public:
     server::testing::Cluster cluster;
     server::testing::FakeNode* node{};
     Rng rng{7};
+    Duration item_time = seconds(10);
     Starts starts;
     std::set<std::string> failing;
 };
 
 class SubmissionControls : public ::testing::Test, public SubmissionLab {};
+
+TEST_F(SubmissionControls, ALateCancellationSparesItemsThatHavePassed) {
+    submit_short_items(9000);
+    const std::vector<JobItem> listed = items("a").items;
+    const auto passed = std::ranges::find_if(listed, [](const JobItem& item) {
+        return item.outcome == "succeeded" && model::sequence_place(item.alloc_id);
+    });
+    ASSERT_NE(passed, listed.end());
+    ASSERT_GT(items("a").waiting, 0);
+    cancel("a", {static_cast<std::uint32_t>(passed->index)});
+    cluster.advance(minutes(1));
+    EXPECT_EQ(items("a").succeeded, 9000);
+    EXPECT_EQ(items("a").cancelled, 0);
+}
+
+TEST_F(SubmissionControls, APlanFromBeforeAPauseStartsNoItem) {
+    submit(submitted_array(9));
+    model::Plan plan;
+    plan.job = cluster.snapshot().job("default", "a");
+    plan.placements.push_back({.number = 7, .name_index = 5});
+    EXPECT_TRUE(stale_placements(cluster.snapshot(), plan, cluster.wall).empty());
+    ASSERT_TRUE(cluster.command(
+        state::commands::ChildrenControl{.namespace_ = "default", .parent_id = "a", .pause = true}
+    ));
+    EXPECT_EQ(stale_placements(cluster.snapshot(), plan, cluster.wall).size(), 1U);
+}
+
+TEST_F(SubmissionControls, APurgedLargeArrayDisplacesNoOtherRecords) {
+    constexpr std::int64_t kCount = state::kItemRecordsMax + 1000;
+    submit(command("earlier", 3));
+    cluster.advance(minutes(1));
+    submit_short_items(kCount);
+    cluster.advance(minutes(2));
+    ASSERT_EQ(items("a").succeeded, kCount);
+    purge("a");
+    submit(command("later"));
+    const state::Snapshot state = cluster.snapshot();
+    EXPECT_EQ(std::ranges::distance(state::item_records(state.tables(), "default", "earlier")), 3);
+}
 
 TEST_F(SubmissionControls, NumbersAreConsecutiveAndLast) {
     failing = {"b1"};

@@ -650,6 +650,11 @@ private:
             if (fake.status == model::AllocClientStatus::Complete) {
                 s.values = fake.values;
             }
+            if (const auto known = known_state.alloc(id);
+                known && known->open_sequence() != nullptr && done && !fake.was_killed) {
+                s.sequence = model::SequenceReport{.began = fake.started};
+                s.sequence->passed.resize(known->open_sequence()->length - 1);
+            }
             if (fake.healthy) {
                 s.deployment_status = model::AllocDeploymentStatus{
                     .healthy = fake.healthy, .timestamp = fake.healthy_at

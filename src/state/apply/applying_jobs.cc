@@ -88,7 +88,9 @@ void remove_rows_about(Applying& a, const model::Job& job) {
     }
     release_disks_of(a, job);
     prune_value_sets(a, ns, job.id);
-    prune_inputs(a, ns, job.id);
+    if (prune_inputs(a, ns, job.id)) {
+        drop_excess_records(a, ns, job.id);
+    }
     commands::VariableApply environment{.op = commands::VariableOp::Delete};
     environment.variable.meta.namespace_ = ns;
     environment.variable.meta.path = model::environment_path(job.id);

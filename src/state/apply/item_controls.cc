@@ -103,9 +103,11 @@ void cancel_items(Applying& a, const model::Run& run, std::span<const std::uint3
     std::vector<AllocRow> rows = alloc_rows_of_run(a.tables(), run);
     for (const AllocRow& row : rows) {
         const AllocView alloc(row);
-        if (has_done_its_work(alloc) &&
-            (alloc.create_index() >= step.since || step.keeps_results)) {
-            cancelled.erase(row.name_index);
+        if (alloc.create_index() >= step.since || step.keeps_results) {
+            cancelled.erase(
+                cancelled.lower_bound(row.name_index - alloc.passed_items()),
+                cancelled.lower_bound(row.name_index + (has_done_its_work(alloc) ? 1 : 0))
+            );
         }
     }
     for (AllocRow& row : rows) {

@@ -84,6 +84,21 @@ bool has_new_result(const AllocRow* old, const AllocView& alloc) {
            old->task_states.bytes() != alloc.row().task_states.bytes();
 }
 
+/// A large array must keep its records as long as it can be resumed.
+bool has_too_many_records(const Tables& tables) {
+    std::size_t limit = kItemRecordsMax;
+    for (const InputsRow& row : tables.inputs.ordered()) {
+        limit += kRecordsPerStoredInput * static_cast<std::size_t>(row.inputs.count);
+    }
+    return tables.items.size() + tables.passed_items > limit;
+}
+
+void erase_record(Applying& a, Slot slot) {
+    Tables& tables = a.tables();
+    tables.passed_items -= tables.items.at(slot)->passed.size();
+    tables.items.erase(a.heap(), slot);
+}
+
 }  // namespace
 
 void record_item(Applying& a, const AllocRow* old, const AllocView& alloc) {
@@ -148,23 +163,23 @@ void record_passed_items(Applying& a, const AllocView& alloc, model::SequenceRep
 }
 
 void expire_item_records(Applying& a) {
-    Tables& tables = a.tables();
-    ItemTable& table = tables.items;
-    // A large array must keep its records as long as it can be resumed.
-    std::size_t limit = kItemRecordsMax;
-    for (const InputsRow& row : tables.inputs.ordered()) {
-        limit += kRecordsPerStoredInput * static_cast<std::size_t>(row.inputs.count);
-    }
-    for (int expired = 0; table.size() > 0; ++expired) {
-        const auto by_end = table.all<ItemByEnd>();
+    const Tables& tables = a.tables();
+    for (int expired = 0; tables.items.size() > 0; ++expired) {
+        const auto by_end = tables.items.all<ItemByEnd>();
         const auto oldest = by_end.begin();
         const bool is_old = (*oldest).ended + kItemRecordAge <= a.time();
-        if (table.size() + tables.passed_items <= limit &&
-            (!is_old || expired >= kExpiredPerCommand)) {
+        if ((!is_old || expired >= kExpiredPerCommand) && !has_too_many_records(tables)) {
             break;
         }
-        tables.passed_items -= (*oldest).passed.size();
-        table.erase(a.heap(), oldest.slot());
+        erase_record(a, oldest.slot());
+    }
+}
+
+void drop_excess_records(Applying& a, std::string_view ns, std::string_view job_id) {
+    if (has_too_many_records(a.tables())) {
+        for (const Slot slot : item_records(a.tables(), ns, job_id).slots()) {
+            erase_record(a, slot);
+        }
     }
 }
 

@@ -5,6 +5,7 @@
 #include "state/apply/applying.h"
 
 #include <cstdint>
+#include <string_view>
 
 namespace nl::state {
 
@@ -12,6 +13,9 @@ namespace nl::state {
 void record_item(Applying& a, const AllocRow* old, const AllocView& alloc);
 /// Removes some of the records that are too old or too many.
 void expire_item_records(Applying& a);
+/// Call it when a job has gone, and with it the room for a large array's records. If they no longer
+/// fit, they are removed, so that they do not displace those of other jobs.
+void drop_excess_records(Applying& a, std::string_view ns, std::string_view job_id);
 /// `alloc` still has the index of its sequence's first item.
 void record_passed_items(Applying& a, const AllocView& alloc, model::SequenceReport report);
 

@@ -34,8 +34,9 @@ Result<void> store_inputs(Applying& a, const model::Job& job, Box<model::StoredI
     return {};
 }
 
-void prune_inputs(Applying& a, std::string_view ns, std::string_view job_id) {
+bool prune_inputs(Applying& a, std::string_view ns, std::string_view job_id) {
     Tables& tables = a.tables();
+    const std::size_t before = tables.inputs.size();
     for (const Slot slot :
          tables.inputs.range<InputsById>({ns, job_id, {}}, {ns, job_id, kLastText}).slots()) {
         const auto names_them = [&](const JobVersionRow& version) {
@@ -48,6 +49,7 @@ void prune_inputs(Applying& a, std::string_view ns, std::string_view job_id) {
             tables.inputs.erase(a.heap(), slot);
         }
     }
+    return tables.inputs.size() < before;
 }
 
 }  // namespace nl::state

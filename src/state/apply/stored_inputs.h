@@ -8,7 +8,7 @@ namespace nl::state {
 /// Stores `given`, which may be null. Errors: the job names inputs that are neither these nor
 /// stored.
 Result<void> store_inputs(Applying& a, const model::Job& job, Box<model::StoredInputs> given);
-/// Deletes the job's inputs that none of its versions names.
-void prune_inputs(Applying& a, std::string_view ns, std::string_view job_id);
+/// Deletes the job's inputs that none of its versions names. Returns true if there were any.
+bool prune_inputs(Applying& a, std::string_view ns, std::string_view job_id);
 
 }  // namespace nl::state
