@@ -5,6 +5,7 @@
 #include "expr/capture_adapter.h"
 #include "model/runs/submitter_notes.h"
 
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -59,11 +60,36 @@ void warn_of_ignored_environment(const Context& context, const StringMap& passed
     }
 }
 
-Result<void> check_no_unread_input(const Context& context) {
-    // Scripts and services inherit empty pipes, which are no input.
+namespace {
+
+/// Returns false if the process has no such descriptor, or may not be inspected.
+bool is_standard_input(pid_t process, int descriptor) {
+    struct stat own{};
+    struct stat other{};
+    return ::fstat(STDIN_FILENO, &own) == 0 &&
+           ::stat(fmt::format("/proc/{}/fd/{}", process, descriptor).c_str(), &other) == 0 &&
+           own.st_dev == other.st_dev && own.st_ino == other.st_ino;
+}
+
+/// Scripts and services inherit empty pipes, which are no input. In a pipeline, the command before
+/// this one may only be slow, as `sort` is.
+bool has_unread_input() {
+    constexpr int kProducerTimeoutMs = 2000;
+    std::ifstream siblings(fmt::format("/proc/{0}/task/{0}/children", ::getppid()));
+    const bool has_producer =
+        std::ranges::any_of(std::views::istream<pid_t>(siblings), [](pid_t one) {
+            return is_standard_input(one, STDOUT_FILENO) && !is_standard_input(one, STDIN_FILENO);
+        });
+    pollfd input{STDIN_FILENO, POLLIN, 0};
     int unread = 0;
-    if (context.env().in_is_terminal || ::ioctl(STDIN_FILENO, FIONREAD, &unread) != 0 ||
-        unread == 0) {
+    return (has_producer && ::poll(&input, 1, kProducerTimeoutMs) == 0) ||
+           (::ioctl(STDIN_FILENO, FIONREAD, &unread) == 0 && unread > 0);
+}
+
+}  // namespace
+
+Result<void> check_no_unread_input(const Context& context) {
+    if (context.env().in_is_terminal || !has_unread_input()) {
         return {};
     }
     const std::string text = fmt::format(
@@ -72,11 +98,9 @@ Result<void> check_no_unread_input(const Context& context) {
         context.on("here") ? "or pass -each-line -" : "and pass -upload"
     );
     // A loop that reads a list shares its input with the commands in its body.
-    struct stat own{};
-    struct stat parent{};
-    if (::fstat(STDIN_FILENO, &own) == 0 &&
-        ::stat(fmt::format("/proc/{}/fd/0", ::getppid()).c_str(), &parent) == 0 &&
-        (own.st_dev != parent.st_dev || own.st_ino != parent.st_ino)) {
+    const bool knows_parent =
+        ::access(fmt::format("/proc/{}/fd/0", ::getppid()).c_str(), F_OK) == 0;
+    if (knows_parent && !is_standard_input(::getppid(), STDIN_FILENO)) {
         return failure("{}", text);
     }
     context.ui().warn(text);

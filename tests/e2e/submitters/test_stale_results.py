@@ -125,6 +125,8 @@ def test_input_that_the_command_would_not_get_is_refused_except_in_a_loop(work):
         return subprocess.run(["bash", "-c", line + "; exit"], cwd=work.path, timeout=DEADLINE, capture_output=True, check=False).returncode
 
     assert shell(f"{submit} 'sort >> done' < list") == 1
+    assert shell(f"(sleep 1; cat list) | {submit} 'sort >> done'") == 1
+    assert shell(f"true | {submit} true") == 0
     assert shell(f"cat list | while read x; do {submit} \"echo $x >> done\" || exit; done") == 0
     assert work.take_done() == ["a", "b"]
 
