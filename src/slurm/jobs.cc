@@ -109,7 +109,8 @@ std::string JobRow::reason() const {
     if (item->state == State::Timeout) {
         return "TimeLimit";
     }
-    return item->start == 0 && !job->reason.empty() ? job->reason : "None";
+    return item->start == 0 && item->state != State::Running && !job->reason.empty() ? job->reason
+                                                                                     : "None";
 }
 
 std::int64_t JobRow::elapsed() const {

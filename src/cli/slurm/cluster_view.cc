@@ -6,6 +6,7 @@
 #include "model/answers/queue_responses.h"
 #include "model/answers/submission_responses.h"
 #include "model/job/resources.h"
+#include "model/runs/item_sequence.h"
 #include "model/runs/submitter.h"
 
 #include <pwd.h>
@@ -283,6 +284,26 @@ Result<std::vector<slurm::Job>> read_slurm_jobs(Api& api, const slurm::JobFilter
     }
     add_uids(out);
     return out;
+}
+
+void show_own_item_running(const Context& context, std::vector<slurm::Job>& jobs) {
+    const auto variable = [&](const char* name) {
+        return context.env().variable(name).value_or("");
+    };
+    const auto number = slurm::parse_number(variable("SLURM_JOB_ID"));
+    if (!model::sequence_place(Uuid::parse(variable("NOMAD_ALLOC_ID")).value_or(Uuid{}))) {
+        return;
+    }
+    for (slurm::Job& job : jobs) {
+        for (slurm::Item& item : job.items) {
+            if (item.number == number && item.state == slurm::State::Pending) {
+                item.state = slurm::State::Running;
+                item.start = slurm_clock(context).now;
+                item.node = variable("SLURMD_NODENAME");
+                item.allocation = variable("NOMAD_ALLOC_ID");
+            }
+        }
+    }
 }
 
 bool has_slurm_job(const std::vector<slurm::Job>& jobs, std::int64_t number) {

@@ -13,6 +13,8 @@ slurm::LocalClock slurm_clock(const Context& context);
 
 /// Returns the jobs that the caller may read, and at least all items that pass the filter.
 Result<std::vector<slurm::Job>> read_slurm_jobs(Api& api, const slurm::JobFilter& filter);
+/// The servers learn which item of a sequence runs only when it closes, but the caller's own does.
+void show_own_item_running(const Context& context, std::vector<slurm::Job>& jobs);
 /// Adds what the queue shows of other members' jobs.
 Result<void> add_foreign_jobs(
     Api& api, const slurm::JobFilter& filter, std::vector<slurm::Job>& jobs

@@ -416,10 +416,13 @@ Result<int> run_srun(Context& context, const slurm::Options& given) {
     if (given.arguments.empty()) {
         return failure("name a program to run, as in srun --pty bash");
     }
-    if (context.env().variable("SLURM_JOB_ID")) {
-        return run_slurm_step(context, given);
-    }
     slurm::Options options = given;
+    if (context.env().variable("SLURM_MPI_TYPE") == "none") {
+        options.values.try_emplace("mpi", "none");
+    }
+    if (context.env().variable("SLURM_JOB_ID")) {
+        return run_slurm_step(context, options);
+    }
     record_command(options, "srun");
     NL_TRY(const slurm::Request request, slurm::read_request(std::move(options)));
     HereOptions here{.waits = true, .has_session = true};

@@ -4,10 +4,12 @@
 #include "base/strings.h"
 #include "cli/slurm/cluster_view.h"
 #include "cli/slurm/slurm_commands.h"
+#include "model/runs/item_sequence.h"
 #include "slurm/reports.h"
 
 #include <algorithm>
 #include <csignal>
+#include <set>
 
 namespace nl::cli {
 namespace {
@@ -34,6 +36,7 @@ Result<std::vector<SelectedItems>> select_slurm_items(
 ) {
     const slurm::JobFilter unfinished{.jobs = filter.jobs, .states = slurm::unfinished_states()};
     NL_TRY(std::vector<slurm::Job> jobs, read_slurm_jobs(api, unfinished));
+    show_own_item_running(context, jobs);
     if (!filter.jobs.empty() || !filter.users.empty()) {
         NL_TRY_VOID(add_foreign_jobs(api, filter, jobs));
     }
@@ -49,6 +52,42 @@ Result<std::vector<SelectedItems>> select_slurm_items(
         out.back().items.push_back(*row.item);
     }
     return out;
+}
+
+/// Returns nil unless the item runs in a sequence that has not closed.
+Uuid open_sequence_of(const slurm::Item& item) {
+    const auto place = model::sequence_place(Uuid::parse(item.allocation).value_or(Uuid{}));
+    return place ? place->alloc : Uuid{};
+}
+
+/// Only an item with its own allocation can get a signal or be requeued, so this waits for the
+/// items' sequences to close. Items of later sequences count as started after the command.
+Result<std::vector<SelectedItems>> select_settled_items(
+    const Context& context, Api& api, const slurm::JobFilter& filter
+) {
+    constexpr Duration kPause = milliseconds(200);
+    constexpr int kRoundsMax = 150;
+    std::set<Uuid> awaited;
+    for (int round = 0; round < kRoundsMax; ++round) {
+        NL_TRY(std::vector<SelectedItems> jobs, select_slurm_items(context, api, filter));
+        std::set<Uuid> open;
+        for (SelectedItems& selected : jobs) {
+            for (slurm::Item& item : selected.items) {
+                if (const Uuid sequence = open_sequence_of(item); !sequence.is_nil()) {
+                    item.state = slurm::State::Pending;
+                    if (round == 0 || awaited.contains(sequence)) {
+                        open.insert(sequence);
+                    }
+                }
+            }
+        }
+        if (open.empty()) {
+            return jobs;
+        }
+        awaited = std::move(open);
+        context.env().sleep(kPause);
+    }
+    return failure("a node has not reported which items it runs, so nothing was changed");
 }
 
 /// A job that stops itself also signals this process, whose caller would take that for a failure.
@@ -79,17 +118,20 @@ Result<void> signal_slurm_items(
     if (options.has("full") || !selected.job.labels.has("sbatch")) {
         target = "";
     }
-    bool has_signalled = false;
+    std::optional<Result<void>> out;
     for (const slurm::Item& item : selected.items) {
         if (item.state != slurm::State::Pending) {
             const Value body = Value::Map{{"Signal", signal + target}};
-            NL_TRY_VOID(
-                api.put({"client", "allocation", item.allocation, "signal"}, selected.scope(), body)
+            // An item that has just ended must not keep the signal from the others.
+            const auto sent = api.put(
+                {"client", "allocation", item.allocation, "signal"}, selected.scope(), body
             );
-            has_signalled = true;
+            if (!out || *out) {
+                out = sent.transform([](const Value&) {});
+            }
         }
     }
-    return has_signalled ? Result<void>() : failure("it is not running, so it cannot get a signal");
+    return out.value_or(failure("it is not running, so it cannot get a signal"));
 }
 
 Result<void> pause_slurm_job(Api& api, const SelectedItems& selected, bool ends) {
@@ -135,7 +177,8 @@ Result<int> change_slurm_jobs(
     NL_TRY(filter.jobs, slurm::parse_job_references(list));
     NL_TRY(Api* const api, context.api());
     for (const slurm::JobReference& reference : filter.jobs) {
-        NL_TRY(const auto found, select_slurm_items(context, *api, {.jobs = {reference}}));
+        const auto select = action == "requeue" ? select_settled_items : select_slurm_items;
+        NL_TRY(const auto found, select(context, *api, {.jobs = {reference}}));
         if (found.empty()) {
             return failure(
                 "cannot {} job {}: it has ended or does not exist", action, reference.number
@@ -162,6 +205,7 @@ Result<int> show_slurm_jobs(Context& context, const std::string& list, bool is_o
     }
     NL_TRY(Api* const api, context.api());
     NL_TRY(std::vector<slurm::Job> jobs, read_slurm_jobs(*api, filter));
+    show_own_item_running(context, jobs);
     NL_TRY_VOID(add_queue_reasons(*api, jobs));
     const std::vector<slurm::JobRow> rows = slurm::select_rows(jobs, filter, clock, true);
     if (rows.empty() && !list.empty()) {
@@ -223,7 +267,8 @@ Result<int> run_scancel(Context& context, const slurm::Options& given) {
         const std::string signal, slurm::parse_signal(options.text("signal", "KILL")), "--signal"
     );
     NL_TRY(Api* const api, context.api());
-    NL_TRY(std::vector<SelectedItems> jobs, select_slurm_items(context, *api, filter));
+    const auto select = signal == "SIGKILL" ? select_slurm_items : select_settled_items;
+    NL_TRY(std::vector<SelectedItems> jobs, select(context, *api, filter));
     // Later jobs go first, so that none starts because an earlier one has ended.
     std::ranges::reverse(jobs);
     outlast_own_job(context);

@@ -22,6 +22,7 @@ Result<int> run_squeue(Context& context, const slurm::Options& options) {
     NL_TRY(const slurm::JobFilter filter, slurm::squeue_filter(options, own_user_name(), clock));
     NL_TRY(Api* const api, context.api());
     NL_TRY(std::vector<slurm::Job> jobs, read_slurm_jobs(*api, filter));
+    show_own_item_running(context, jobs);
     NL_TRY_VOID(add_foreign_jobs(*api, filter, jobs));
     if (filter.jobs.size() == 1 && !has_slurm_job(jobs, filter.jobs[0].number)) {
         NL_TRY(const std::vector<slurm::Job> ended, read_slurm_jobs(*api, {.jobs = filter.jobs}));

@@ -53,9 +53,8 @@ void AllocRunner::follow_sequence(RunnerContext& c) {
     if (sequence_.report) {
         return;
     }
-    // What the items wrote was never synced, so only reported results count after a reboot.
-    if (terminal() && (runner.attempt() == 0 || sequence_.predates_boot)) {
-        sequence_.report = model::SequenceReport{.is_lost = runner.attempt() > 0};
+    if (terminal() && runner.attempt() == 0) {
+        sequence_.report = model::SequenceReport{};
         sequence_.read_due = Instant::max();
         status_changed_ = true;
         return;
@@ -91,15 +90,18 @@ void AllocRunner::take_sequence_results(RunnerContext& c, const env::FileDone& d
     sequence_.ticket.reset();
     model::SequenceReport report;
     const bool has_closed = done.result && read_sequence_results(done.data, report);
-    if (sequence_.report || sequence_.predates_boot) {
+    if (sequence_.report) {
         return;
     }
     if (!has_closed && !sequence_.is_final_read) {
         sequence_.read_due = c.now.instant + kSequenceReadPause;
         return;
     }
-    // A launcher that cannot create the file runs only the first item.
-    report.is_lost = !done.result && done.result.error().code != ErrorCode::NotFound;
+    // A shutdown closes the sequence, but a power loss may cut the file anywhere. A launcher that
+    // cannot create the file runs only the first item.
+    report.is_lost = sequence_.predates_boot
+                         ? !has_closed
+                         : !done.result && done.result.error().code != ErrorCode::NotFound;
     if (!report.passed.empty() && !terminal()) {
         limits_ = RunLimits(report.began + report.last.delay);
         record_changed_ = true;

@@ -146,6 +146,37 @@ def test_slurms_commands_show_a_large_array(lab):
     assert collections.Counter(lab.sh("one", f"nomad-lite slurm sacct -nXP -j {number} -o State").stdout.split())["COMPLETED"] == len(pending)
 
 
+def test_a_short_item_sees_itself_running_and_can_requeue_itself(lab):
+    (lab.home / "script").write_text("""#!/bin/bash
+        echo $SLURM_ARRAY_TASK_ID >> ran
+        if ((SLURM_ARRAY_TASK_ID % 70 == 0 && ${SLURM_RESTART_COUNT:-0} == 0)); then
+            nomad-lite slurm squeue -h -j $SLURM_JOB_ID -o %T >> states
+            nomad-lite slurm scontrol requeue $SLURM_JOB_ID && sleep 600
+        fi""")
+    lab.sh("one", "nomad-lite slurm sbatch -W -o /dev/null -a 1-220 script", deadline=ARRAY_TIMEOUT)
+    assert lines(lab, "states") == ["RUNNING"] * 3
+    assert sorted(map(int, lines(lab, "ran"))) == sorted([*range(1, 221), 70, 140, 210])
+
+
+def boot_again(lab):
+    (lab.root / "boot_id").write_text(f"{uuid.uuid4()}\n")
+    lab.run("mount", "--bind", lab.root / "boot_id", "/proc/sys/kernel/random/boot_id")
+    lab.run("systemctl", "restart")
+    lab.wait_for_team()
+
+
+def test_a_shutdown_repeats_no_item_that_has_passed(lab):
+    name = submit(lab, 600, "echo $1 >> ran; test $1 != 300 -o -e booted || sleep 600", "-max-parallel 1")
+    until("the slow item", lambda: "300" in lines(lab, "ran"), ARRAY_TIMEOUT)
+    lab.run("sh", "-c", "kill -9 $(cat /run/agent.pid)")
+    lab.sh("one", "pkill -u one -x sleep; while pgrep -u one -f 'sh [i]tem'; do pkill -u one -x sleep; done; touch booted")
+    lab.power_cycle()
+    boot_again(lab)
+    job(lab, f"wait {name}", code=None)
+    job(lab, f"submit -wait -resume {name}")
+    assert sorted(map(int, lines(lab, "ran"))) == sorted([*range(600), 300])
+
+
 class History:
     """Interrupts an array at random, and remembers which inputs had a reason to run more than once."""
 
@@ -189,10 +220,7 @@ class History:
         unreported = self.unreported()
         self.lab.power_cycle()
         self.may_repeat |= unreported & set(lines(self.lab, "ran"))
-        (self.lab.root / "boot_id").write_text(f"{uuid.uuid4()}\n")
-        self.lab.run("mount", "--bind", self.lab.root / "boot_id", "/proc/sys/kernel/random/boot_id")
-        self.lab.run("systemctl", "restart")
-        self.lab.wait_for_team()
+        boot_again(self.lab)
 
     def run(self):
         actions = [self.cancel, self.pause, self.resume, self.stop, self.kill_agent, self.lose_power] * 2
