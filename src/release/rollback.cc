@@ -38,6 +38,7 @@ Value::Map definition_of(const Value& version) {
         for (const Value& task : list_at(group, {"Tasks"})) {
             Value::Map fields = members_of(task);
             erase_meta(fields, model::kValuesMeta);
+            erase_meta(fields, model::kReleasedAtMeta);
             tasks.emplace_back(std::move(fields));
         }
         (*group.as_map())["Tasks"] = std::move(tasks);

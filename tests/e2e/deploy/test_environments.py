@@ -240,6 +240,15 @@ def test_a_rollback_keeps_a_rotated_password(project):
     assert stored() == ("good", "leaked")
 
 
+def test_a_migration_does_not_make_a_rollback_look_effective(project):
+    migrate = {"image": "local/app:1", "command": ["true"], "env_file": ".env"}
+    for password in ("good", "typo"):
+        project.write({".env": f"TAG=1\nPASSWORD={password}\n"}, migrate=migrate,
+                      web=WEB | {"depends_on": {"migrate": {"condition": "service_completed_successfully"}}})
+        project.run("deploy")
+    assert "-restore-secrets" in project.run("rollback", code=1)
+
+
 def test_a_value_that_var_set_has_replaced_never_returns(project):
     variable = f"nomad/jobs/{project.job}"
 
