@@ -75,11 +75,15 @@ Result<void> check_postgres_data(
         wanted_tasks += group.count == 0 ? 0 : group.tasks.size();
     }
     for (const PostgresData& data : found) {
-        if (data.majors.empty() && data.has_other_directory && wanted_tasks > 1) {
+        const bool finds_data = std::ranges::any_of(found, [&](const PostgresData& one) {
+            return one.task == data.task && !one.majors.empty();
+        });
+        if (!finds_data && data.has_other_directory && wanted_tasks > 1) {
             return fail(
                 ErrorCode::Conflict,
                 "{0} would start with an empty database next to its data in the volume {1}, "
-                "while other services use it, so nothing was changed. Change PGDATA back. To "
+                "while other services use it, so nothing was changed. Change PGDATA or the mount "
+                "back. To "
                 "move the data, follow docs/guides/postgres-upgrade.md, which starts {0} alone",
                 data.task,
                 data.volume

@@ -18,7 +18,8 @@ struct PostgresData {
     int image_major{};
     /// Those of the data at the paths that the task may use.
     std::vector<int> majors{};
-    /// True if the volume has data at the path that the running version uses instead.
+    /// True if the volume, which may no longer be mounted, has data at the path that the running
+    /// version uses instead.
     bool has_other_directory{};
 };
 

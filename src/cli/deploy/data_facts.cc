@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <span>
 
 namespace nl::cli {
 namespace {
@@ -83,6 +84,26 @@ bool has_same_image_and_directory(const model::Task& task, const model::Task* ol
            data_directory_of(old) == data_directory_of(&task);
 }
 
+/// Maps the volumes in which the task may have PostgreSQL's data to their mount points.
+StringMap data_mounts(const model::Job* job, const model::Task* task) {
+    StringMap out;
+    for (const model::TaskGroup& group :
+         job != nullptr ? std::span(job->task_groups) : std::span<const model::TaskGroup>()) {
+        if (std::ranges::none_of(group.tasks, [&](const model::Task& one) {
+                return &one == task;
+            })) {
+            continue;
+        }
+        for (const release::TaskMount& mount : release::mounts_of(group, *task)) {
+            if (mount.volume != nullptr && mount.is_writable &&
+                !version_files(task, mount.target).empty()) {
+                out[mount.source] = strings::clean_path("/" + mount.target);
+            }
+        }
+    }
+    return out;
+}
+
 /// `files` has the paths to look at in each volume.
 Result<Value> ask_about_files(
     Api& api, const std::string& job, const Value::Map& files, Value::List images = {}
@@ -104,22 +125,33 @@ Result<Value> ask_about_files(
 Result<void> add_postgres_data(
     Api& api,
     const model::Job& job,
-    const model::TaskGroup& group,
+    const model::Job* registered,
     const model::Task& task,
-    const model::Task* old,
     std::vector<release::PostgresData>& out
 ) {
+    const model::Task* old = release::find_task(registered, task.name);
+    const StringMap mounts = data_mounts(&job, &task);
+    const StringMap old_mounts = data_mounts(registered, old);
+    if (mounts.empty() || (mounts == old_mounts && has_same_image_and_directory(task, old))) {
+        return {};
+    }
     // Where the task looks for its data, and that together with where the data has been.
     Map<Value::List> own;
-    Value::Map files;
-    for (const release::TaskMount& mount : release::mounts_of(group, task)) {
-        Value::List paths = version_files(&task, mount.target);
-        if (!paths.empty() && mount.volume != nullptr && mount.is_writable) {
-            own[mount.source] = paths;
-            paths.append_range(version_files(old, mount.target));
-            files[mount.source] = std::move(paths);
-        }
+    for (const auto& [volume, target] : mounts) {
+        own[volume] = version_files(&task, target);
     }
+    Value::Map files(own.begin(), own.end());
+    for (const auto& [volume, target] : old_mounts) {
+        files.try_emplace(volume, Value::List())
+            .first->second.as_list()
+            ->append_range(version_files(old, target));
+    }
+    // The image chooses the directory, which a moved mount turns into another one of the volume.
+    const auto has_moved = [&](const std::string& volume) {
+        return data_directory_of(&task).empty() && data_directory_of(old).empty() &&
+               mounts.contains(volume) && old_mounts.contains(volume) &&
+               mounts.at(volume) != old_mounts.at(volume);
+    };
     const std::string image = release::image_of(task);
     NL_TRY(const Value answers, ask_about_files(api, job.id, files, Value::List(1, Value(image))));
     for (const Doc node : Doc(answers)["Nodes"].list()) {
@@ -130,7 +162,8 @@ Result<void> add_postgres_data(
             };
             for (const auto& [path, digest] : Doc(found)["Contents"].map()) {
                 const int major = major_with_digest(Doc(digest).text());
-                if (major != 0 && std::ranges::contains(own[volume], Value(path))) {
+                if (major != 0 && std::ranges::contains(own[volume], Value(path)) &&
+                    !(major == data.image_major && has_moved(volume))) {
                     data.majors.push_back(major);
                 } else if (major != 0) {
                     data.has_other_directory = true;
@@ -182,10 +215,8 @@ Result<std::vector<release::PostgresData>> find_postgres_data(
     std::vector<release::PostgresData> out;
     for (const model::TaskGroup& group : job.task_groups) {
         for (const model::Task& task : group.tasks) {
-            const model::Task* old = release::find_task(registered, task.name);
-            if (task.driver == "docker" && !context.on(kUpgradePostgresFlag) &&
-                !has_same_image_and_directory(task, old)) {
-                NL_TRY_VOID(add_postgres_data(api, job, group, task, old, out));
+            if (task.driver == "docker" && !context.on(kUpgradePostgresFlag)) {
+                NL_TRY_VOID(add_postgres_data(api, job, registered, task, out));
             }
         }
     }

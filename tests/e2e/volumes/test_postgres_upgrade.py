@@ -89,6 +89,9 @@ def test_the_guide_and_its_way_back(name):
         if is_compose:
             edit(file, *new_directory)
             assert "would start with an empty database" in run("nomad-lite deploy", code=1)
+            for slip in (original.replace("postgresql/data", "postgresql"), original.replace("data:", "other:")):
+                file.write_text(slip)
+                assert "would start with an empty database" in run("nomad-lite deploy", code=1)
         assert machine.container() == container
 
         dump, start_database, load = COMMANDS[is_compose:-1:2]
