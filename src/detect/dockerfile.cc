@@ -104,6 +104,19 @@ void add_declared_volumes(
     }
 }
 
+/// `word` may end the JSON form of an instruction.
+std::string path_in_image(
+    std::string_view word, const BuildVariables& variables, const DockerfileInfo& info
+) {
+    const std::string path =
+        expand_build_variables(strings::trim(word.substr(word.rfind(',') + 1), "[]"), variables);
+    return strings::clean_path(
+        path.starts_with('/') || info.working_directory.empty()
+            ? path
+            : info.working_directory + "/" + path
+    );
+}
+
 }  // namespace
 
 DockerfileInfo read_dockerfile(std::string_view text) {
@@ -132,6 +145,10 @@ DockerfileInfo read_dockerfile(std::string_view text) {
             set_build_variables(args, variables);
         } else if (instruction == "VOLUME") {
             add_declared_volumes(line, args, variables, out);
+        } else if (instruction == "WORKDIR") {
+            out.working_directory = path_in_image(args.back(), variables, out);
+        } else if (instruction == "COPY" || instruction == "ADD") {
+            out.copied_to.push_back(path_in_image(args.back(), variables, out));
         } else if (instruction == "EXPOSE" && !has_own_port) {
             const std::int64_t port = first_tcp_port(args, variables);
             has_own_port = port > 0;

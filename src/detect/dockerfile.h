@@ -16,6 +16,9 @@ struct DockerfileInfo {
     std::vector<std::string> volumes{};
     /// VOLUME paths that depend on variables that the file does not set.
     std::vector<std::string> unresolved_volumes{};
+    /// The destinations of COPY and ADD. They are relative if the base image sets their WORKDIR.
+    std::vector<std::string> copied_to{};
+    std::string working_directory{};
     /// True if there is a CMD or an ENTRYPOINT.
     bool has_command{};
     /// True for `FROM scratch AS site` without a command, whose files are a static site.

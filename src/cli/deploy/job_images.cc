@@ -392,6 +392,7 @@ Result<detect::DockerfileInfo> inspect_image(Api& api, const std::string& image)
             out.port = port;
         }
     }
+    out.working_directory = Doc(config)["config"]["WorkingDir"].text();
     for (const auto& [path, unused] : Doc(config)["config"]["Volumes"].map()) {
         out.volumes.push_back(strings::clean_path("/" + path));
     }

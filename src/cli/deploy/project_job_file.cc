@@ -337,6 +337,31 @@ Result<void> ProjectJobFile::adopt_built_image(
         return !is_running && is_one_lasting_instance(draft, registered) &&
                release::keeps_image_volume(facts, path);
     };
+    const detect::DockerfileInfo own =
+        detect::read_dockerfile(tree_.text(dockerfile_of(context_, tree_, draft)));
+    for (const std::string& path : declared.volumes) {
+        const bool is_copied_to = std::ranges::any_of(own.copied_to, [&](const std::string& copy) {
+            return (strings::clean_path(
+                        copy.starts_with('/') ? copy : declared.working_directory + "/" + copy
+                    ) +
+                    "/")
+                .starts_with(path + "/");
+        });
+        const bool is_chosen = std::ranges::contains(generated_->options.volumes, path) ||
+                               std::ranges::contains(own.volumes, path) ||
+                               std::ranges::contains(facts.discarded_paths, path);
+        if (is_copied_to && !is_chosen && !is_running &&
+            (keeps(path) || mounts_path(tasks_of_job(draft), path))) {
+            return failure(
+                "the Dockerfile copies files to {0}, a VOLUME of its base image, so nothing was "
+                "changed.\n"
+                "To keep what the application writes there, which then hides those files of later "
+                "images: deploy with -volume {0}\n"
+                "To start each version with the image's files there: deploy with -discard {0}",
+                path
+            );
+        }
+    }
     return adopt_image_settings(context_, declared, keeps, *generated_);
 }
 

@@ -80,6 +80,17 @@ def test_a_written_volume_of_the_image_is_kept_or_the_user_chooses(project):
     assert project.inside("cat /srv/notes/rows /www/index.html") == "row\nkeeper 3"
 
 
+@pytest.mark.parametrize("choice", ["-discard", "-volume"])
+def test_no_volume_hides_copied_files_unasked(project, choice):
+    project.host.make_image("local/themed:1", "themed", "VOLUME /var/lib/content", "WORKDIR /var/lib")
+    project.write({"Dockerfile": "FROM local/themed:1\nCOPY theme content/\n", "theme": "one"})
+    assert f"{choice} /var/lib/content" in project.run("deploy", "-port", "0", code=1)
+    project.run("deploy", "-port", "0", choice, "/var/lib/content")
+    project.write({"theme": "two"})
+    project.run("deploy")
+    assert project.inside("cat /var/lib/content/theme") == {"-discard": "two", "-volume": "one"}[choice]
+
+
 def test_a_new_volume_takes_over_the_files_at_its_path(project):
     project.write({"Dockerfile": "FROM local/keeper:1\n"})
     project.run("deploy", "-port", "0")
