@@ -198,18 +198,32 @@ void VersionSubmitter::warn_of_changed_services() {
     }
     const Value allocs = api_.get_for_display({"job", id_, "allocations"});
     std::set<std::string> changed;
+    std::set<std::string> failed;
     for (const Doc alloc : Doc(allocs).list()) {
         const bool is_new = alloc["JobVersion"].integer() == registered_->version &&
                             alloc["CreateIndex"].integer() > registered_index_;
         if (is_new && !alloc["DeploymentStatus"]["Canary"].flag()) {
             changed.insert(alloc["TaskGroup"].text());
         }
+        if (is_new && alloc["ClientStatus"].text() == "failed") {
+            failed.insert(alloc["TaskGroup"].text());
+        }
     }
+    const Value job =
+        failed.empty() || changed.size() < 2 ? Value() : api_.get_for_display({"job", id_});
+    const bool has_failed_migration =
+        std::ranges::any_of(Doc(job)["TaskGroups"].list(), [&](Doc group) {
+            return failed.contains(group["Name"].text()) && group["Type"].text() == "batch";
+        });
     if (!changed.empty()) {
         context_.ui().warn(fmt::format(
-            "Version {} has already started for these services: {}.",
+            "Version {} has already started for these services: {}.{}",
             registered_->version,
-            fmt::join(changed, ", ")
+            fmt::join(changed, ", "),
+            has_failed_migration
+                ? " If the migration started before its database was ready, give that a "
+                  "healthcheck, and depend on it with `condition: service_healthy`."
+                : ""
         ));
     }
 }
