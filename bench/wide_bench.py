@@ -358,13 +358,13 @@ def array() -> None:
 
 @section
 def million() -> None:
-    """Prints the rate of a huge array, and the slowest answers while it runs."""
+    """Prints the rate of a huge array and the slowest answers while it runs, and then reads its results."""
     boot()
     for count in (10_000, 1_000_000):
         put("one/list", "".join(f"data/cohort-a/sample_{i:07}_R1.fastq.gz\n" for i in range(count)))
         reset_peak(machine.pid)
         start, cpu = time.monotonic(), cpu_of_others()
-        table.show("submit -here", str(count), "", "", as_member("nl submit -here -each-line list -- /bin/true {}"), clock="wall")
+        table.show("submit -here", str(count), "", "", as_member("nl submit -here -each-line list -- /bin/echo {}"), clock="wall")
         route = f"job/{output()}/{{}}namespace=user.one"
         slowest: dict[str, float] = {}
         peak = 0.0
@@ -379,6 +379,11 @@ def million() -> None:
                 peak = max(peak, *(cost.agent_rss for cost in costs.values()))
                 done = api(route.format("items?summary=true&"))["Succeeded"]
                 print(f"{done} items, {done / seconds:.0f} per second, {1000 * spent / done:.2f} ms of CPU each, agent {peak:.0f} MiB, slowest {slowest}", flush=True)
+        for command in ("logs -raw last", "logs last", "job items last", "submit -dry-run -resume last", "slurm sacct"):
+            cost = as_member(f"nl {command}", measure, 300)
+            table.add(command, count, cost)
+            if cost.code != 0:
+                print(f"{command} exited with {cost.code}: {cost.said[:400]}", flush=True)
 
 
 def read_page(route: str) -> None:
