@@ -33,6 +33,7 @@ test('signing out, and a token that expires or is deleted, clear all tabs', asyn
     await button(other, 'Show all').click();
     await other.getByText('hunter2').waitFor();
     await page.reload();
+    await page.evaluate(() => localStorage.setItem('draft:other', '{}'));
     await lose(AccessorID);
     await other.getByText('hunter2').waitFor({ state: 'detached' });
     await other
@@ -40,6 +41,8 @@ test('signing out, and a token that expires or is deleted, clear all tabs', asyn
       .getByText(/^Sign in/)
       .waitFor();
     expect(await other.getByRole('main').innerHTML()).not.toContain('password');
+    // Only signing out discards drafts.
+    expect(await page.evaluate(() => localStorage.getItem('draft:other'))).toBe(lose === losses[0]?.[1] ? null : '{}');
   }
   await check();
 });

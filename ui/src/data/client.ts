@@ -35,7 +35,12 @@ export function setToken(secret: string, where: 'tab' | 'browser'): void {
 /** Counts the sign-outs in any tab. Each discards what the page has shown. */
 export const signOuts = signal(0);
 const otherTabs = new BroadcastChannel('sign-out');
+/** The start of the keys under which the editor stores unsubmitted job files. */
+export const DRAFT_PREFIX = 'draft:';
 function forgetToken(): void {
+  try {
+    for (const key of Object.keys(localStorage)) if (key.startsWith(DRAFT_PREFIX)) localStorage.removeItem(key);
+  } catch {}
   batch(() => {
     setToken('', 'browser');
     ++signOuts.value;

@@ -1,7 +1,7 @@
 // The job editor. A job must be planned before it can run.
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { registerPlanned } from '../data/actions';
-import { ApiError, token } from '../data/client';
+import { ApiError, DRAFT_PREFIX, token } from '../data/client';
 import {
   canResume,
   isJson,
@@ -45,8 +45,8 @@ const CHANGED =
 /** `index` is the modify index of the job that the edit began with. */
 type Draft = Source & { index?: number | undefined };
 
-// The draft survives a reload and an expired sign-in.
-const draftKey = (of: string): string => `draft:${of}`;
+// The draft survives a reload and an expired sign-in, but not signing out.
+const draftKey = (of: string): string => DRAFT_PREFIX + of;
 function draftOf(of: string): Draft | undefined {
   try {
     const kept = localStorage.getItem(draftKey(of));
