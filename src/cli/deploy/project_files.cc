@@ -237,7 +237,8 @@ private:
             excluded_.push_back(path);
             return {};
         }
-        if (is_source_site_ && is_untracked && !is_built_site_file(name)) {
+        if (is_source_site_ && is_untracked && !is_built_site_file(name) &&
+            !rules_.has_exception_for(path)) {
             unpublished_.insert(unpublished_.end(), name == ".DS_Store" ? 0U : 1U, path);
             return {};
         }
@@ -314,6 +315,13 @@ bool IgnoreRules::ignores(std::string_view path) const {
 
 bool IgnoreRules::has_exceptions() const {
     return std::ranges::any_of(rules_, &Rule::is_exception);
+}
+
+bool IgnoreRules::has_exception_for(std::string_view path) const {
+    return std::ranges::any_of(rules_, [&](const Rule& rule) {
+        return rule.is_exception &&
+               matches_ignore_pattern(strings::split(rule.pattern, "/"), strings::split(path, "/"));
+    });
 }
 
 bool IgnoreRules::includes_by_name(std::string_view path) const {

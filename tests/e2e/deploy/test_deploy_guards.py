@@ -119,6 +119,9 @@ def test_a_site_in_a_repository_publishes_only_the_built_files_that_git_ignores(
     done = deploy(agent, site, "-static", ".")
     statuses = [visit(done.stdout.strip() + path, "127.0.0.1")[0] for path in ("backup.sql", "built/search.json", "built/site.css", "wanted.pdf")]
     assert statuses == [404, 404, 200, 200] and "backup.sql" in done.stderr
+    write(site, {".dockerignore": "!*.pdf\n!built\n"})
+    url = deploy(agent, site, "-static", ".").stdout.strip()
+    assert [visit(url + path, "127.0.0.1")[0] for path in ("backup.sql", "built/search.json", "wanted.pdf")] == [404, 200, 200]
     assert visit(deploy(agent, site / "built").stdout.strip() + "search.json", "127.0.0.1")[0] == 200
 
 
