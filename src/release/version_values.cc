@@ -33,6 +33,18 @@ void copy_sources(const StringMap& from, const std::string& item, StringMap& to)
     }
 }
 
+/// A secret that a Compose file declares becomes a template with nothing but that item.
+bool is_secret_file(const model::Job& job, const std::string& item) {
+    const std::string end = "}}{{ ." + item + " }}{{ end }}";
+    return std::ranges::any_of(job.task_groups, [&](const model::TaskGroup& group) {
+        return std::ranges::any_of(group.tasks, [&](const model::Task& task) {
+            return std::ranges::any_of(task.templates, [&](const model::Template& one) {
+                return one.dest_path.starts_with("secrets/") && one.embedded_tmpl.ends_with(end);
+            });
+        });
+    });
+}
+
 }  // namespace
 
 StringMap items_for_version(const IndexedItems& stored, const IndexedItems& set) {
@@ -113,11 +125,13 @@ std::vector<std::string> differing_items(const StringMap& one, const StringMap& 
     return {names.begin(), names.end()};
 }
 
-std::vector<std::string> changed_secrets(const StringMap& current, const StringMap& earlier) {
+std::vector<std::string> changed_secrets(
+    const StringMap& current, const StringMap& earlier, const model::Job& job
+) {
     std::vector<std::string> names = differing_items(current, earlier);
     std::erase_if(names, [&](const std::string& name) {
         return !current.contains(name) || !earlier.contains(name) ||
-               !(compose::looks_secret(name, current.at(name)) ||
+               !(is_secret_file(job, name) || compose::looks_secret(name, current.at(name)) ||
                  compose::looks_secret(name, earlier.at(name)));
     });
     return names;

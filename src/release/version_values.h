@@ -11,6 +11,7 @@
 // show can be written back, as `var set` does, without a change to what any version reads.
 
 #include "base/value.h"
+#include "model/job/job.h"
 #include "release/values.h"
 
 #include <cstdint>
@@ -40,8 +41,10 @@ bool has_user_value(const StringMap& stored, const std::string& name);
 /// Returns the names whose values differ, or that only one side has. The record is left out.
 std::vector<std::string> differing_items(const StringMap& one, const StringMap& other);
 
-/// Returns the names that look secret, and whose values in `current` and `earlier` differ.
-std::vector<std::string> changed_secrets(const StringMap& current, const StringMap& earlier);
+/// Returns the names that look secret or that `job` mounts as a secret, and whose values differ.
+std::vector<std::string> changed_secrets(
+    const StringMap& current, const StringMap& earlier, const model::Job& job
+);
 
 /// Returns the `earlier` variable with the items `names`, and their history, from `current`.
 StringMap with_current_items(

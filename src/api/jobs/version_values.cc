@@ -171,7 +171,7 @@ Result<Box<state::VariableRow>> keep_current_secrets(
     }
     NL_TRY(const StringMap now, items_of_version(current, context));
     NL_TRY(const StringMap then, items_of_version(job, context));
-    if (const auto secrets = release::changed_secrets(now, then); !secrets.empty()) {
+    if (const auto secrets = release::changed_secrets(now, then, job); !secrets.empty()) {
         NL_TRY(out, seal_value_set(job, release::with_current_items(then, now, secrets), context));
     }
     return out;
@@ -203,7 +203,7 @@ Outcome value_changes(const Request& request, const PathValues& path, const Cont
         // An item that only later versions have is not read by this one.
         names = release::differing_items(now, then);
         std::erase_if(names, [&](const std::string& name) { return !then.contains(name); });
-        secrets = release::changed_secrets(now, then);
+        secrets = release::changed_secrets(now, then, *version);
     }
     return json_response(wire::write_json(Value::Map{
         {"Supported", !current->multiregion},

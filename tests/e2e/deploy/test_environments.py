@@ -11,7 +11,7 @@ import subprocess
 import official_images
 import pytest
 from compose_site import Project, docker_site
-from deploy_support import commit, edit, git
+from deploy_support import commit, edit, git, write
 from harness import BINARY, until
 from private_network import long_test
 
@@ -238,6 +238,15 @@ def test_a_rollback_keeps_a_rotated_password(project):
     assert stored() == ("better", "rotated")
     project.run("rollback", "-restore-secrets", project.job, "0")
     assert stored() == ("good", "leaked")
+
+
+def test_a_rollback_keeps_a_declared_secret_whatever_its_name(project):
+    for tag, cookie in (("1", "leaked"), ("2", "fresh")):
+        compose = {"services": {"web": {"image": f"local/app:{tag}", "secrets": ["cookie"]}}, "secrets": {"cookie": {"file": "./cookie.txt"}}}
+        write(project.directory, {"compose.yaml": json.dumps(compose), "cookie.txt": cookie})
+        project.run("deploy", "-port", "0")
+    project.run("rollback")
+    assert project.api(f"/v1/var/nomad/jobs/{project.job}")["Items"]["cookie"] == "fresh"
 
 
 def test_a_migration_does_not_make_a_rollback_look_effective(project):
