@@ -38,6 +38,8 @@ constexpr Duration kAgentStableTime = seconds(5);
 constexpr Duration kAgentHealthPoll = milliseconds(500);
 /// The last release whose defaults allow more than this program's.
 constexpr const char* kLastOpenRelease = "0.7.0";
+constexpr std::int64_t kLastOpenLevel = 14;
+constexpr Duration kJobsReadableTimeout = seconds(15);
 constexpr Duration kLevelQueryTimeout = seconds(30);
 
 std::int64_t feature_level_of(const std::string& program) {
@@ -142,35 +144,38 @@ Result<void> AgentRestart::check_quorum() const {
     );
 }
 
-Result<void> AgentRestart::check_defaults() const {
+bool AgentRestart::replaces_open_release() const {
     const auto api = connect();
     if (!api) {
-        return {};
+        return io::exists(machine_->program()) && io::exists(data_dir_) &&
+               feature_level_of(machine_->program()) <= kLastOpenLevel;
     }
+    const Value node = own_node();
+    const AgentBuild running =
+        node.is_null() ? build_of_server(Doc((*api)->get_for_display({"agent", "self"}))["member"])
+                       : build_of_node(node);
+    return ::strverscmp(running.version.c_str(), kLastOpenRelease) <= 0;
+}
+
+Result<void> AgentRestart::check_defaults(bool changes_defaults, bool is_last_chance) const {
+    const auto api = connect();
     const Value node = own_node();
     Result<api::JobNeeds> needs;
     if (context_->flags().given("needs")) {
         needs = base64_decode(context_->text("needs")).and_then([](const Bytes& bytes) {
             return decode<api::JobNeeds>(bytes);
         });
-    } else if (!node.is_null()) {
+    } else if (api && !node.is_null()) {
         needs = needs_on_this_machine(**api, *config_, data_dir_, node);
     }
+    has_read_jobs_ = api && needs;
     // A cluster that cannot answer may need the new program as its repair.
-    if (!needs) {
+    if (!needs && (is_last_chance || context_->on("check"))) {
         context_->ui().warn(fmt::format(
             "Did not check what the registered jobs need: {}. `cluster upgrade` and `doctor` do.",
             needs.error().message
         ));
     }
-    // Refusals that the running agent makes already must not hold up an upgrade.
-    const Value self = (*api)->get_for_display({"agent", "self"});
-    const AgentBuild running =
-        node.is_null() ? build_of_server(Doc(self)["member"]) : build_of_node(node);
-    const bool is_this_build =
-        running.version == agent::kVersion && running.revision == context_->env().revision;
-    const bool changes_defaults =
-        !is_this_build && ::strverscmp(running.version.c_str(), kLastOpenRelease) <= 0;
     const auto refusals = refusals_on_this_machine(
         *config_,
         data_dir_,
@@ -192,6 +197,23 @@ Result<void> AgentRestart::check_defaults() const {
         "{}, or accept the refusals with -force",
         machine_->at(install::kConfigDirectory)
     );
+}
+
+Result<void> AgentRestart::check_defaults_after_start() const {
+    if (has_read_jobs_ || !service_->has_manager() || !install::is_node(*config_)) {
+        return {};
+    }
+    const WaitOptions options{.timeout = kJobsReadableTimeout, .interval = kAgentHealthPoll};
+    for (Wait wait(context_->env(), nullptr, options); wait.next_round();) {
+        if (health() == Health::Healthy && !own_node().is_null()) {
+            return check_defaults(true, true);
+        }
+    }
+    context_->ui().warn(
+        "Did not check what the registered jobs need. Run `nomad-lite doctor` once the cluster is "
+        "up."
+    );
+    return {};
 }
 
 Result<void> AgentRestart::check_releases() const {

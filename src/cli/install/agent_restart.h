@@ -25,9 +25,13 @@ public:
     /// Fails if the running agent's cluster has a server that this program cannot work with, or a
     /// ready node that this server would reject.
     Result<void> check_releases() const;
-    /// Prints what this program's defaults would refuse on this machine. Fails if there is
-    /// anything, unless -force is set.
-    Result<void> check_defaults() const;
+    /// Returns true if the running agent, or else the installed program, allows more by default.
+    bool replaces_open_release() const;
+    /// Prints what this program's defaults would refuse on this machine. If they are new, it fails
+    /// for anything listed, unless -force is set.
+    Result<void> check_defaults(bool changes_defaults, bool is_last_chance = false) const;
+    /// Repeats that if the jobs could not be read before, as with a stopped agent or no token.
+    Result<void> check_defaults_after_start() const;
     /// Fails if the previous program is too old for the cluster or its state.
     Result<void> check_feature_level() const;
 
@@ -59,6 +63,7 @@ private:
     const agent::Config* config_;
     std::string data_dir_;
     Health before_{Health::Stopped};
+    mutable bool has_read_jobs_{};
 };
 
 }  // namespace nl::cli

@@ -226,7 +226,8 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
         return {};
     }
     if (context.on("check")) {
-        return AgentRestart(context, machine, service, found->merged).check_defaults();
+        const AgentRestart restart(context, machine, service, found->merged);
+        return restart.check_defaults(restart.replaces_open_release());
     }
     NL_TRY_VOID(check_can_restart(context, service));
     NL_TRY_VOID(check_team_setup(context, *found));
@@ -240,10 +241,13 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
     const AgentRestart restart(context, machine, service, config);
     const bool is_outdated = is_upgrade || by_package || restart.runs_other_program() ||
                              install::has_unconfirmed_program(machine);
+    const bool changes_defaults =
+        is_outdated && !context.on("no-start") && restart.replaces_open_release();
     if (is_outdated && !context.on("no-start")) {
         const Result<void> safe =
-            restart.check_releases().and_then([&] { return restart.check_defaults(); }
-            ).and_then([&] { return restart.check_quorum(); });
+            restart.check_releases()
+                .and_then([&] { return restart.check_defaults(changes_defaults); })
+                .and_then([&] { return restart.check_quorum(); });
         if (!safe && by_package) {
             // A package's script cannot take a flag, and must not fail.
             context.error(
@@ -285,6 +289,11 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
     }
     if (context.flags().given("restore")) {
         return complete_restore(context, machine, config);
+    }
+    if (const auto checked =
+            changes_defaults ? restart.check_defaults_after_start() : Result<void>();
+        !checked && !by_package) {
+        return failure("the agent was upgraded, but {}", checked.error().message);
     }
     if (context.flags().given("join") && service.is_running() && !context.on("no-start")) {
         NL_TRY_VOID(restart.wait_until_admitted());
