@@ -27,7 +27,7 @@ struct MakeAllocDir {
     /// The users of tasks that open the directory by its path on the node. No other account can
     /// enter it.
     std::vector<std::string> users{};
-    /// Those of them whose secrets/ is a link into the node's memory.
+    /// Those of raw_exec tasks, whose secrets/ is a link if 0.7.0 has started them.
     std::vector<std::string> secrets_users{};
 };
 /// What MakeAllocDir answers if alloc/data did not exist. Otherwise its answer is empty.

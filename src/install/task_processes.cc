@@ -3,6 +3,9 @@
 #include "base/uuid.h"
 #include "io/files.h"
 
+#include <pwd.h>
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <map>
@@ -75,6 +78,34 @@ Result<std::vector<TaskProcess>> task_processes(const std::string& alloc_dir) {
         // The process may have exited meanwhile.
         if (const auto cgroups = io::read_file("/proc/" + pid + "/cgroup")) {
             out.push_back({pid, *used, *cgroups});
+        }
+    }
+    return out;
+}
+
+std::set<std::string> undeclared_task_users(const std::string& alloc_dir) {
+    std::set<std::string> out;
+    for (const TaskProcess& one : task_processes(alloc_dir).value_or(std::vector<TaskProcess>())) {
+        const std::string process = "/proc/" + one.pid;
+        const std::string base = alloc_dir + "/" + one.allocation + "/";
+        const std::string status = io::read_file(process + "/status").value_or("");
+        uid_t uid = 0;
+        std::string label;
+        std::istringstream(status.substr(std::min(status.find("\nUid:"), status.size()))) >>
+            label >> uid;
+        // A task's directory belongs to its user. A member's command has no shared directory.
+        const auto is_its_own = [&](const std::string& task) {
+            struct stat directory{};
+            return ::lstat((base + task).c_str(), &directory) == 0 && directory.st_uid == uid;
+        };
+        std::error_code ended;
+        if (uid != 0 && !status.starts_with("Name:\tnomad-") && io::exists(base + "alloc/data") &&
+            std::filesystem::equivalent(process + "/root", "/", ended) &&
+            std::ranges::none_of(
+                io::list_directory(base).value_or(std::vector<std::string>()), is_its_own
+            )) {
+            const passwd* account = ::getpwuid(uid);  // NOLINT(concurrency-mt-unsafe)
+            out.insert(account != nullptr ? account->pw_name : std::to_string(uid));
         }
     }
     return out;

@@ -20,6 +20,10 @@ struct TaskProcess {
 /// Returns the processes of the allocations that have a directory in `alloc_dir`.
 Result<std::vector<TaskProcess>> task_processes(const std::string& alloc_dir);
 
+/// Returns the accounts of the tasks' processes that see this machine's files, other than root and
+/// the users that their jobs name.
+std::set<std::string> undeclared_task_users(const std::string& alloc_dir);
+
 /// Returns the allocations that have a task with none of its `earlier` processes left.
 std::set<std::string> allocations_with_ended_tasks(const std::vector<TaskProcess>& earlier);
 

@@ -27,6 +27,13 @@ bool shares_node_credentials(const StringMap& options);
 
 /// The parts between commas, without blanks and empty ones.
 std::vector<std::string> split_list(const std::string& text);
+
+/// Lists the accounts to which raw_exec tasks that start as root may change, as nginx does.
+inline constexpr const char* kDroppedUsersOption = "raw_exec.dropped_users";
+inline std::vector<std::string> dropped_users(const StringMap& options) {
+    const auto at = options.find(kDroppedUsersOption);
+    return split_list(at == options.end() ? "" : at->second);
+}
 /// The parts between colons that are not empty.
 std::vector<std::string> split_path(const std::string& text);
 

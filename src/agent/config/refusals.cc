@@ -39,6 +39,7 @@ public:
             check_credentials();
             check_config_files();
             check_encryption();
+            check_dropped_users();
             add("store",
                 find(need::kStore),
                 "be refused when their tokens register them again, because they mount the "
@@ -166,6 +167,20 @@ private:
             find(need::kConfigFiles),
             "find /etc/nomad.d empty",
             lines + "    \"/etc/nomad.d\" = \"/etc/nomad.d\"\n  }\n}");
+    }
+
+    void check_dropped_users() {
+        std::set<std::string> all(std::from_range, dropped_users(config_.client->options));
+        if (!std::ranges::includes(all, facts_.dropped_users)) {
+            all.insert_range(facts_.dropped_users);
+            add("dropped-users",
+                fmt::format(
+                    "Running raw_exec tasks have changed to the accounts {}, which may not open "
+                    "their tasks' files.",
+                    fmt::join(facts_.dropped_users, ", ")
+                ),
+                client_option(kDroppedUsersOption, fmt::format("{}", fmt::join(all, ","))));
+        }
     }
 
     void check_encryption() {

@@ -18,6 +18,8 @@ struct RefusalFacts {
     StringMap environment{};
     /// The problems that the node reports now.
     std::vector<model::NodeProblem> problems{};
+    /// The accounts as which running raw_exec tasks go on without their jobs naming them.
+    std::set<std::string> dropped_users{};
     /// True before an upgrade, when other accounts of the machine may rely on an open API.
     bool is_upgrade{};
 };

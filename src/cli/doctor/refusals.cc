@@ -4,6 +4,7 @@
 #include "base/strings.h"
 #include "cli/requests/decode.h"
 #include "install/agent_files.h"
+#include "install/task_processes.h"
 #include "io/files.h"
 
 #include <algorithm>
@@ -86,6 +87,10 @@ std::vector<model::NodeProblem> refusals_on_this_machine(
                 facts.environment.emplace(entry.substr(0, equals), entry.substr(equals + 1));
             }
         }
+    }
+    if (config.client) {
+        facts.dropped_users =
+            install::undeclared_task_users(config.client->alloc_dir.value_or(data_dir + "/alloc"));
     }
     std::vector<model::NodeProblem> out = agent::default_refusals(config, facts);
     for (model::NodeProblem& problem : out) {

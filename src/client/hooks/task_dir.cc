@@ -12,8 +12,9 @@ env::MakeTaskDir task_directory(
         task.name,
         task.user,
         task.resources ? task.resources->secrets_mb : 0,
-        // Any job may name the user of a virtual machine, who must not see the other tasks' links.
-        !has_own_files(task.driver) && (task.driver != "qemu" || task.user.empty()),
+        // Following a link would take access to the directory that has all tasks' secrets.
+        !has_own_files(task.driver) &&
+            ((task.driver != "qemu" && task.driver != "raw_exec") || task.user.empty()),
         only_missing
     };
 }

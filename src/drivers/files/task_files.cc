@@ -55,6 +55,18 @@ void let_tasks_through(const std::string& root, const std::string& data_dir) {
     }
 }
 
+/// A raw_exec task that starts as root may go on as one of `dropped`.
+std::vector<std::string> admitted_users(
+    const env::MakeAllocDir& work, const std::vector<std::string>& dropped
+) {
+    std::vector<std::string> out = work.users;
+    if (std::ranges::contains(work.secrets_users, "") ||
+        std::ranges::contains(work.secrets_users, "root")) {
+        out.append_range(dropped);
+    }
+    return out;
+}
+
 /// Makes a directory for a task's data. One that exists keeps its owner and mode: it came with a
 /// sticky disk or from before a restart, and a database may insist on what it has set.
 Result<void> make_data_dir(const std::string& path, UserIds owner) {
@@ -276,8 +288,7 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MakeAllocDir& work) {
     if (::mkdir(base.c_str(), 0700) != 0 && errno != EEXIST) {
         return from_errno(base, errno);
     }
-    NL_TRY_VOID(close_directory(base, other_accounts(work.users)));
-    secrets_users_.insert(work.secrets_users.begin(), work.secrets_users.end());
+    NL_TRY_VOID(close_directory(base, other_accounts(admitted_users(work, options_.dropped_users))));
     NL_TRY_VOID(make_dir(base + "/alloc", 0777));
     NL_TRY_VOID(make_data_dir(base + "/alloc/data", {}));
     NL_TRY_VOID(make_dir(base + "/alloc/logs", 0777));
@@ -296,11 +307,21 @@ void DiskTaskFiles::close_existing(std::vector<env::MakeAllocDir> allocs) {
                 io::log_error("client", "cannot close a directory to other accounts: {}", closed.error().message);
             }
         };
+        std::vector<std::string> linked_users;
         for (const env::MakeAllocDir& work : allocs) {
-            restrict_to(alloc_dir(work.alloc), work.users);
-            secrets_users_.insert(work.secrets_users.begin(), work.secrets_users.end());
+            const std::string base = alloc_dir(work.alloc);
+            restrict_to(base, admitted_users(work, options_.dropped_users));
+            // A task that 0.7.0 has started reaches its secrets through a link.
+            for (const std::string& task : io::list_directory(base).value_or(std::vector<std::string>())) {
+                struct stat own{};
+                std::error_code error;
+                if (::lstat((base + "/" + task).c_str(), &own) == 0 && own.st_uid != 0 &&
+                    std::filesystem::is_symlink(base + "/" + task + "/secrets", error)) {
+                    linked_users.append_range(work.secrets_users);
+                }
+            }
         }
-        restrict_to(secrets_root(), {secrets_users_.begin(), secrets_users_.end()});
+        restrict_to(secrets_root(), linked_users);
     });
 }
 
@@ -328,9 +349,6 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MakeTaskDir& work) {
         return there ? Bytes{} : Bytes(made);
     }
     NL_TRY_VOID(make_dir(memory, 0700, owner));
-    if (work.link_secrets && owner.uid > 0 && secrets_users_.contains(work.user)) {
-        NL_TRY_VOID(close_directory(secrets_root(), other_accounts({work.user})));
-    }
     NL_TRY_VOID(place_api(memory));
     NL_TRY_VOID(place_secrets(work, memory, secrets));
     return in_memory ? Bytes{} : Bytes(made);

@@ -75,6 +75,8 @@ public:
         std::function<void(const Uuid& alloc)> keep_logs{};
         /// Whether log files that rotation takes away are still to be sent somewhere. Any thread.
         std::function<bool()> forwards_logs{};
+        /// The accounts that may enter the allocations of raw_exec tasks that start as root.
+        std::vector<std::string> dropped_users{};
     };
 
     /// `root` is made if it is not there.
@@ -142,8 +144,6 @@ private:
     /// Directories in memory, by allocation.
     std::map<Uuid, std::set<std::string>> secrets_;
     bool memory_ready_ = false;
-    /// The users who may follow links into that memory. Belongs to the loop.
-    std::set<std::string> secrets_users_;
     /// A directory that outlives the agent: tasks have it mounted, and find the next one's socket.
     std::string api_dir() const {
         return (memory_ready_ ? secrets_root() : options_.root) + "/.api";

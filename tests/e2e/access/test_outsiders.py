@@ -2,6 +2,7 @@
 
 import json
 import os
+import pwd
 import shutil
 import subprocess
 from pathlib import Path
@@ -200,3 +201,21 @@ def test_a_directory_that_the_user_named_keeps_its_mode():
         agent.cli("job", "run", "-detach", "-", input=workloads({})["exec"])
         until("the volume's file", lambda: marked_files(named))
         assert named.stat().st_mode & 0o777 == 0o755 and not open_to_strangers(named)
+
+
+@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("runc"), reason="needs root and runc")
+def test_the_user_of_a_raw_exec_task_reads_no_other_tasks_secrets():
+    with Cluster() as cluster:
+        os.chmod(cluster.folder, 0o755)
+        agent = start_agent(cluster, client='network_interface = "lo"\n')
+        agent.cli("var", "put", "nomad/jobs", f"password={MARKER}")
+        for name in ("exec", "raw"):
+            agent.cli("job", "run", "-detach", "-", input=workloads({})[name])
+            alloc = agent.api().wait_allocs(name, lambda found: found[0]["ClientStatus"] == "running" and found[0]["ID"])
+        until("the markers", lambda: sum(path.endswith("stdout.0") for path in marked_files(agent.data_dir)) == 2)
+        for _ in range(2):
+            readable = as_stranger(marked_files(agent.data_dir), pwd.getpwnam("daemon").pw_uid)
+            assert readable and all(f"/{alloc}/" in path for path in readable), readable
+            agent.terminate()
+            agent.start()
+            wait_ready(agent)

@@ -142,7 +142,8 @@ Result<void> NodeStorage::open_files() {
                              ) { outputs_->keep(work, directory, std::move(done)); },
              .open_api = setup_->options.open_task_api,
              .keep_logs = [this](const Uuid& alloc) { logs_->keep(alloc); },
-             .forwards_logs = [this] { return logs_->forwards(); }},
+             .forwards_logs = [this] { return logs_->forwards(); },
+             .dropped_users = dropped_users(setup_->options.agent_config.client->options)},
             [this](env::FileDone done) { loop_->feed(client::FilesDone{std::move(done)}); }
         )
     );
