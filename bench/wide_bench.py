@@ -8,6 +8,12 @@ command plus those of everything else on that machine, unless it says "wall". A 
 The last columns are for the larger size: the peak memory of the command and of the agent, and the ratio to a peer.
 The section `million` takes up to half an hour, so it runs only if you name it.
 
+These rows cost more than three times their peers:
+- `submit -collect` stores each file separately, and `cp` syncs each file, which rsync does not.
+- `deploy` of a changed site hashes and compresses it into an image, which the servers store.
+- `volume backup` first makes a consistent copy, and encrypts it in a job of its own.
+- `logs -raw` reads each item's record over TLS, to check that its output is whole.
+
 It needs runc, and uses rsync, restic, sshd, dockerd and busybox where they are installed. NL_NOMAD and NL_COMPOSE may
 name Nomad and Compose, and NL_DOCKER a directory with another Docker.
 """
