@@ -2,6 +2,7 @@
 #include "api/handling/access.h"
 #include "api/handling/body.h"
 #include "api/handling/listing.h"
+#include "api/handling/params.h"
 #include "api/handling/reading.h"
 #include "api/handling/shown_alloc.h"
 #include "api/handling/shown_node.h"
@@ -192,13 +193,15 @@ std::shared_ptr<const model::Job> without_inputs(model::Job job) {
     return std::make_shared<const model::Job>(std::move(job));
 }
 
+template <bool kOnlyRunning>
 Result<Look> node_allocations(const Context& c, const Query& query) {
     // Any text is a node's id to this list; nothing runs on one that is none.
     const Uuid id = Uuid::parse(query.id).value_or(Uuid{});
     std::string json = "[";
     std::map<const model::Job*, std::shared_ptr<const model::Job>> brief_jobs;
     for (const state::AllocView alloc : c.state.allocs_of_node(id)) {
-        if (!may_see(c, {policy::ObjectKind::Allocation, alloc.namespace_()})) {
+        if ((kOnlyRunning && alloc.client_status() != model::AllocClientStatus::Running) ||
+            !may_see(c, {policy::ObjectKind::Allocation, alloc.namespace_()})) {
             continue;
         }
         if (json.size() > 1) {
@@ -215,6 +218,13 @@ Result<Look> node_allocations(const Context& c, const Query& query) {
         {state::watch_of_node(TableId::Allocs, id)},
         {}
     };
+}
+
+Outcome list_node_allocations(const Request& request, const PathValues& path, const Context& c) {
+    NL_TRY(const auto running, bool_param(request, "running"));
+    return read(
+        request, path, c, running.value_or(false) ? node_allocations<true> : node_allocations<false>
+    );
 }
 
 /// For the jobs that a change of the node concerns; `node` as it will be.
@@ -448,9 +458,9 @@ constexpr Route kNodesRoutes[] = {
      "List nodes.",
      list_nodes_route,
      {.answer = "[]NodeListStub", .timer = "client.list"}},
-    {{kGet, "/v1/node/{id}/allocations", Where::Server, "node:read", ""},
+    {{kGet, "/v1/node/{id}/allocations", Where::Server, "node:read", "running"},
      "List a node's allocations.",
-     reads<node_allocations>,
+     list_node_allocations,
      {.answer = "[]Allocation", .timer = "client.get_allocs"}},
     {{kPut, "/v1/node/{id}/evaluate", Where::Leader, "node:write", ""},
      "Evaluate a node's jobs.",

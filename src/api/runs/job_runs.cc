@@ -507,8 +507,14 @@ Result<Look> find_items(
             );
         }
         const Launch launch = launch_of(c, job);
+        // Its readers all follow the pages, and hold each one as a tree of JSON values.
+        server::ItemPage sized = page;
+        if (!launch.job->task_groups.empty() &&
+            !model::stored_inputs_id(launch.job->task_groups[0].each).empty()) {
+            sized.size = std::min(page.size, model::kListedInputsMax);
+        }
         items = server::job_items(
-            c.state, *launch.job, job->stop || job->status == "dead", listed, page
+            c.state, *launch.job, job->stop || job->status == "dead", listed, sized
         );
         // A client can complete a long input from the job, unless the job only names its inputs.
         if (const auto* stored = launch.job->task_groups.empty()

@@ -66,9 +66,9 @@ public:
     }
 
 private:
-    Result<Value> get(const ApiPath& path) {
+    Result<Value> get(const ApiPath& path, Query query = {}) {
         NL_TRY(Api* const api, context_.api());
-        return api->get(path);
+        return api->get(path, std::move(query));
     }
 
     /// Returns null, and records that `what` was skipped, if the request fails.
@@ -389,7 +389,8 @@ private:
 
     void check_local_node(const Value& node) {
         const std::string id = Doc(node)["ID"].text();
-        const Value allocations = get({"node", id, "allocations"}).value_or(Value());
+        const Value allocations =
+            get({"node", id, "allocations"}, {{"running", "true"}}).value_or(Value());
         const Value team = has_faulty_mounts(node)
                                ? get_or_skip({"submitter", "settings"}, "the team's mounts")
                                : Value();

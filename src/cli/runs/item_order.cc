@@ -6,6 +6,7 @@
 #include "model/allocation/alloc_list_stub.h"
 #include "model/answers/item_responses.h"
 #include "model/runs/item_sequence.h"
+#include "model/runs/stored_inputs.h"
 
 namespace nl::cli {
 
@@ -14,7 +15,7 @@ bool ItemOrder::is_replaced(const std::string& alloc) const {
                                         model::sequence_place(Uuid::parse(alloc).value_or(Uuid{})));
 }
 
-Result<ItemOrder> read_item_order(Api& api, const std::string& id) {
+Result<ItemOrder> read_item_order(Api& api, const std::string& id, bool only_failed) {
     ItemOrder out;
     NL_TRY(const Value job, api.find_if_allowed({"job", id}));
     const model::Submission submission = read_submission(job);
@@ -36,7 +37,10 @@ Result<ItemOrder> read_item_order(Api& api, const std::string& id) {
     std::map<std::string, model::JobItem> by_name;
     // An input may have run under another index than it has now.
     std::map<std::pair<std::uint64_t, std::string>, model::JobItem> by_latest_run;
-    NL_TRY_VOID(visit_item_pages(api, id, {}, [&](const model::JobItems& page) {
+    const bool is_large =
+        !model::stored_inputs_id(Doc(job)["TaskGroups"].at(0)["Each"].value()).empty();
+    const Query query = only_failed && is_large ? Query{{"failed", "true"}} : Query();
+    NL_TRY_VOID(visit_item_pages(api, id, query, [&](const model::JobItems& page) {
         out.job_version = page.job_version;
         for (const model::JobItem& item : page.items) {
             if (const std::string name = name_of(item, item.index); alloc_names.contains(name)) {

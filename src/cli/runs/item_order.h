@@ -28,6 +28,6 @@ struct ItemOrder {
 };
 
 /// The result is empty for other jobs, and if the token cannot read the job.
-Result<ItemOrder> read_item_order(Api& api, const std::string& id);
+Result<ItemOrder> read_item_order(Api& api, const std::string& id, bool only_failed = false);
 
 }  // namespace nl::cli

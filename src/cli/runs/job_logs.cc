@@ -631,7 +631,11 @@ Result<int> print_job_logs(Context& context, Api& api, std::vector<JobService> s
     StepNames names(*other, found->id, context.on("failed"));
     ItemOrder order;
     if (Doc(found->stub)["Type"].text() == "batch" && !context.on("f")) {
-        NL_TRY_OR(order, read_item_order(api, found->id), "Error reading the job's items");
+        NL_TRY_OR(
+            order,
+            read_item_order(api, found->id, context.on("failed")),
+            "Error reading the job's items"
+        );
     }
     if (context.on("failed")) {
         // That flag selects the attempts itself.
