@@ -11,7 +11,7 @@ sys.path.insert(0, str(ROOT / "tools"))
 import check_fields  # noqa: E402
 
 # Lower this number whenever a change has replaced some lookups.
-LOOKUPS_MAX = 3719
+LOOKUPS_MAX = 3718
 
 
 class FieldNames(unittest.TestCase):

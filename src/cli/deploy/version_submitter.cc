@@ -3,7 +3,9 @@
 #include "cli/deploy/address.h"
 #include "cli/follow/observe.h"
 #include "cli/job/job_changed.h"
+#include "cli/requests/decode.h"
 #include "cli/requests/wait.h"
+#include "model/allocation/alloc_list_stub.h"
 #include "outcome/deployment_judge.h"
 
 #include <algorithm>
@@ -196,24 +198,25 @@ void VersionSubmitter::warn_of_changed_services() {
         !project_->has_separate_groups) {
         return;
     }
-    const Value allocs = api_.get_for_display({"job", id_, "allocations"});
     std::set<std::string> changed;
     std::set<std::string> failed;
-    for (const Doc alloc : Doc(allocs).list()) {
-        const bool is_new = alloc["JobVersion"].integer() == registered_->version &&
-                            alloc["CreateIndex"].integer() > registered_index_;
-        if (is_new && !alloc["DeploymentStatus"]["Canary"].flag()) {
-            changed.insert(alloc["TaskGroup"].text());
+    for (const auto& alloc :
+         for_display(decode_rows<model::AllocListStub>(api_.get({"job", id_, "allocations"})))) {
+        const bool is_new = std::cmp_equal(alloc.job_version, registered_->version) &&
+                            std::cmp_greater(alloc.create_index.value, registered_index_);
+        if (is_new && !(alloc.deployment_status && alloc.deployment_status->canary)) {
+            changed.insert(alloc.task_group);
         }
-        if (is_new && alloc["ClientStatus"].text() == "failed") {
-            failed.insert(alloc["TaskGroup"].text());
+        if (is_new && alloc.client_status == model::AllocClientStatus::Failed) {
+            failed.insert(alloc.task_group);
         }
     }
-    const Value job =
-        failed.empty() || changed.size() < 2 ? Value() : api_.get_for_display({"job", id_});
+    const model::Job job = failed.empty() || changed.size() < 2
+                               ? model::Job()
+                               : for_display(decode_response<model::Job>(api_.get({"job", id_})));
     const bool has_failed_migration =
-        std::ranges::any_of(Doc(job)["TaskGroups"].list(), [&](Doc group) {
-            return failed.contains(group["Name"].text()) && group["Type"].text() == "batch";
+        std::ranges::any_of(job.task_groups, [&](const model::TaskGroup& group) {
+            return failed.contains(group.name) && group.type == "batch";
         });
     if (!changed.empty()) {
         context_.ui().warn(fmt::format(

@@ -420,7 +420,7 @@ std::vector<protocol::KeptLogs> LogCatalog::find(const protocol::CallRequest& re
     };
     std::vector<protocol::KeptLogs> out;
     const std::lock_guard lock(mutex_);
-    if (const auto id = Uuid::parse(requested.path)) {
+    if (const auto id = Uuid::parse(requested.path); id && !id->is_nil()) {
         if (const auto at = retained_.find(*id); at != retained_.end() && matches(at->second)) {
             out.push_back(at->second);
         }
