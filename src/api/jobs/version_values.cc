@@ -13,6 +13,7 @@
 #include "state/commands/job.h"
 #include "wire/value_json.h"
 
+#include <algorithm>
 #include <charconv>
 #include <set>
 
