@@ -251,6 +251,15 @@ def free_port():
 NO_CLOUD = 'client {\n  options = {\n    "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean"\n  }\n}\n'
 
 
+def reserve_dynamic_ports(reservation):
+    """Returns the settings for a range that no other agent has while the socket is open. Agents that run at once share the machine's ports."""
+    for first in range(20000, 32000, 300):
+        with contextlib.suppress(OSError):
+            reservation.bind(f"\0nomad-lite-test-ports-{first}")
+            return f"client {{\n  min_dynamic_port = {first}\n  max_dynamic_port = {first + 299}\n}}\n"
+    return ""
+
+
 class Agent(Process):
     """`nomad-lite agent -config FILE` with a data directory of its own."""
 
@@ -258,8 +267,10 @@ class Agent(Process):
         self.name = name
         self.data_dir = os.path.join(cluster.folder, name)
         self.config_path = os.path.join(cluster.folder, name + ".hcl")
+        self.port_reservation = socket.socket(socket.AF_UNIX)
+        ports = reserve_dynamic_ports(self.port_reservation) if "client {" in config else ""
         with open(self.config_path, "w", encoding="utf-8") as f:
-            f.write(f'data_dir = "{self.data_dir}"\nname = "{name}"\nbind_addr = "127.0.0.1"\n{NO_CLOUD}{config}')
+            f.write(f'data_dir = "{self.data_dir}"\nname = "{name}"\nbind_addr = "127.0.0.1"\n{NO_CLOUD}{ports}{config}')
         super().__init__(["agent", "-config", self.config_path], cluster.folder, name, cluster.binary)
 
     def start(self):
@@ -335,6 +346,9 @@ class Cluster:
                 crashed.append(f"{process.name} {bug}")
         stop_leftovers(self.folder)
         remove_leftovers_of_allocations(self.folder)
+        for agent in self.clients + self.servers:
+            if isinstance(agent, Agent):
+                agent.port_reservation.close()
         shutil.rmtree(self.folder, ignore_errors=True)
         assert not crashed, "\n".join(crashed)
 
