@@ -44,11 +44,18 @@ WrittenPort port_of_text(std::string_view text) {
 }
 
 WrittenPort port_of(const Node& port) {
+    if (port.kind != Node::Kind::Map) {
+        return port_of_text(port.text);
+    }
     return {port.text_at("host_ip"), port.text_at("published"), port.text_at("target")};
 }
 
+bool is_usual_loopback(std::string_view address) {
+    return address == "127.0.0.1" || address == "localhost";
+}
+
 bool is_loopback(std::string_view address) {
-    return address.starts_with("127.") || address == "localhost" || address == "::1";
+    return is_usual_loopback(address) || address.starts_with("127.") || address == "::1";
 }
 
 bool is_any(std::string_view address) {
@@ -73,6 +80,7 @@ public:
         for (const Node& port : ports->items) {
             NL_TRY_VOID(add(port));
         }
+        NL_TRY_VOID(check_loopback_addresses(*ports));
         name_all();
         std::vector<std::string> labels;
         for (PublishedPort& port : own_) {
@@ -87,8 +95,7 @@ public:
 
 private:
     Result<void> add(const Node& node) {
-        const WrittenPort written =
-            node.kind == Node::Kind::Map ? port_of(node) : port_of_text(node.text);
+        const WrittenPort written = port_of(node);
         const auto inside = read_range(written.inside);
         const auto host = written.host.empty() ? inside : read_range(written.host);
         if (!inside || !host) {
@@ -160,6 +167,29 @@ private:
             });
             if (!known) {
                 own_.push_back(port);
+            }
+        }
+        return {};
+    }
+
+    /// A loopback port is bound only to 127.0.0.1. Clients of "localhost" fall back to that
+    /// address, so a file may also name ::1.
+    Result<void> check_loopback_addresses(const Node& ports) const {
+        for (const Node& node : ports.items) {
+            const WrittenPort port = port_of(node);
+            const auto is_counterpart = [&](const Node& other_node) {
+                const WrittenPort other = port_of(other_node);
+                return port.address == "::1" && is_usual_loopback(other.address) &&
+                       other.host == port.host && other.inside == port.inside;
+            };
+            if (is_loopback(port.address) && !is_usual_loopback(port.address) &&
+                std::ranges::none_of(ports.items, is_counterpart)) {
+                return draft_.input_error(
+                    node,
+                    "{}: a port cannot be bound to {}; write 127.0.0.1 instead",
+                    service_.name,
+                    port.address
+                );
             }
         }
         return {};
