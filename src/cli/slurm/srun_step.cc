@@ -221,12 +221,29 @@ private:
     }
 
     /// Like Slurm, it also finds a program in the current directory.
+    std::string path_of_program(const std::string& name) const {
+        return name.contains('/') ? name : io::find_program(name, variable("PATH") + ":.");
+    }
+
     Result<std::string> find_task_program() const {
         const std::string& name = request_.options.arguments[0];
-        const std::string path =
-            name.contains('/') ? name : io::find_program(name, variable("PATH") + ":.");
+        const std::string path = path_of_program(name);
         return path.empty() ? Result<std::string>(failure("cannot find the program \"{}\"", name))
                             : path;
+    }
+
+    static bool is_mpi_launcher(const std::string& word) {
+        const std::string name = std::filesystem::path(word).stem();
+        return name == "mpirun" || name == "mpiexec";
+    }
+
+    static bool uses_mpi(const std::string& path) {
+        if (!io::is_executable_file(path)) {
+            return false;
+        }
+        const auto libraries =
+            drivers::run_program({io::find_program("ldd"), "--", path}, seconds(10));
+        return libraries && libraries->output.contains("\tlibmpi");
     }
 
     /// Without PMI, each task would run as rank 0 of a world of its own, and succeed.
@@ -234,18 +251,20 @@ private:
         if (request_.tasks == 1 || request_.options.has("mpi")) {
             return {};
         }
-        NL_TRY(const std::string program, find_task_program());
-        const auto libraries =
-            drivers::run_program({io::find_program("ldd"), "--", program}, seconds(10));
-        if (!libraries || !libraries->output.contains("\tlibmpi")) {
+        // The program may follow a wrapper, such as env or numactl.
+        const std::vector<std::string>& words = request_.options.arguments;
+        const auto found = std::ranges::find_if(words, [this](const std::string& word) {
+            return is_mpi_launcher(word) || uses_mpi(path_of_program(word));
+        });
+        if (found == words.end() || is_mpi_launcher(*found)) {
             return {};
         }
         return failure(
             "{} uses MPI, but srun cannot connect its tasks. Start it with: mpirun -np {} {}\n"
             "For independent copies, pass --mpi=none.",
-            request_.options.arguments[0],
+            *found,
             request_.tasks,
-            shell_line_of(request_.options.arguments)
+            shell_line_of(words)
         );
     }
 

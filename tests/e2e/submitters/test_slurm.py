@@ -225,6 +225,7 @@ def test_an_mpi_program_does_not_run_as_copies_of_rank_zero(lab):
     lab.sh("one", "echo 'int MPI_Init() { return 0; }' | cc -shared -xc -o libmpi.so -")
     lab.sh("one", "echo 'int MPI_Init(); int main() { return MPI_Init(); }' | cc -xc -o solve - -L. -lmpi -Wl,-rpath,$PWD")
     assert "mpirun -np 2 ./solve" in lab.sh("one", "srun -n2 ./solve", code=1).stderr
+    assert "mpirun -np 2 env A=b ./solve" in lab.sh("one", "srun -n2 env A=b ./solve", code=1).stderr.replace("'", "")
     lab.sh("one", "srun -n2 --mpi=none ./solve && SLURM_MPI_TYPE=none srun -n2 ./solve && srun ./solve")
 
 
