@@ -108,7 +108,7 @@ private:
             return !address.starts_with("unix://") && !is_loopback_ip(host_of(address));
         };
         constexpr const char* kLines =
-            "acl {\n  enabled = false # or true, which turns access control on\n}";
+            "acl {\n  enabled = false # or true, and then run: nomad-lite acl bootstrap\n}";
         if (facts_.is_upgrade || has_open_port ||
             std::ranges::any_of(addresses.http, is_reachable)) {
             add("access",

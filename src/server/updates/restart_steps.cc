@@ -347,8 +347,16 @@ void RestartRound::judge(model::RestartStep& step, const AllocView& alloc) {
         limits.deadline + (watch.serving_since ? limits.min_healthy_time : Duration{});
     if (alloc.client_status() == model::AllocClientStatus::Failed ||
         (!is_finite && run_times(alloc).crashed_run > step.node_time)) {
+        const bool may_exit = !alloc.terminal() && !record_.options.no_min_healthy_time &&
+                              model::exit_code(alloc.task_states()) == 0;
         fail_step(
-            step, fmt::format("{} has failed: {}", subject, model::end_reason(alloc.task_states()))
+            step,
+            fmt::format(
+                "{} has failed: {}{}",
+                subject,
+                model::end_reason(alloc.task_states()),
+                may_exit ? "; if it is meant to exit, pass -no-min-healthy-time" : ""
+            )
         );
     } else if (is_finite || alloc.terminal() || has_stayed_healthy(alloc, is_successor)) {
         step.stage = RestartStage::Done;

@@ -206,6 +206,19 @@ def test_a_flag_skips_the_wait_after_each_batch(agent, tmp_path):
     assert done.returncode == 0 and (tmp_path / "trace").read_text().split()[2:] == ["down", "up", "down", "up"], done.stdout + done.stderr
 
 
+def test_the_failure_of_a_worker_that_exits_with_0_names_the_flag(agent, tmp_path):
+    service = Service(agent, tmp_path, "worker", 1)
+    service.job["TaskGroups"][0].update(Update={"MaxParallel": 0, "MinHealthyTime": 280 * S}, Migrate={"MinHealthyTime": 280 * S})
+    service.api.put("/v1/jobs", {"Job": service.job})
+    with ThreadPoolExecutor() as pool:
+        restart = pool.submit(service.restart)
+        service.api.wait("the second start", "/v1/job/worker/restart", lambda found: '"started"' in json.dumps(found))
+        (alloc,) = service.api.get("/v1/job/worker/allocations")
+        agent.cli("alloc", "signal", "-s", "TERM", alloc["ID"])
+    done = restart.result()
+    assert done.returncode == 1 and "pass -no-min-healthy-time" in " ".join((done.stdout + done.stderr).split())
+
+
 def test_a_failing_poststart_task_only_warns(agent):
     main = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sleep", "args": ["600"]}}
     smoke = {"Name": "smoke", "Driver": "raw_exec", "Lifecycle": {"Hook": "poststart"}, "Config": {"command": "/bin/false"}}
