@@ -150,3 +150,9 @@ function(nl_module name kind)
     endif()
   endif()
 endfunction()
+
+# A libstdc++ that was configured for an old glibc refers to the thread functions weakly. A static link would leave them null unless other code needs them.
+execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.a OUTPUT_VARIABLE nl_archive OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+execute_process(COMMAND ${CMAKE_NM} --undefined-only ${nl_archive} OUTPUT_VARIABLE nl_symbols ERROR_QUIET COMMAND_ERROR_IS_FATAL ANY)
+string(REGEX MATCHALL " w (pthread|sched|__cxa_thread)_[a-z_]+" nl_thread_functions "${nl_symbols}")
+list(TRANSFORM nl_thread_functions REPLACE " w " -Wl,--undefined=)

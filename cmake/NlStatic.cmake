@@ -11,12 +11,6 @@ add_library(nl_static_link OBJECT EXCLUDE_FROM_ALL ${nl_glue} ${CMAKE_SOURCE_DIR
 target_include_directories(nl_static_link PRIVATE ${CMAKE_SOURCE_DIR}/src)
 nl_warnings(nl_static_link)
 
-# A libstdc++ that was configured for an old glibc refers to the thread functions weakly. A static link would leave them null unless other code needs them.
-execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.a OUTPUT_VARIABLE nl_archive OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
-execute_process(COMMAND ${CMAKE_NM} --undefined-only ${nl_archive} OUTPUT_VARIABLE nl_symbols ERROR_QUIET COMMAND_ERROR_IS_FATAL ANY)
-string(REGEX MATCHALL " w (pthread|sched|__cxa_thread)_[a-z_]+" nl_thread_functions "${nl_symbols}")
-list(TRANSFORM nl_thread_functions REPLACE " w " -Wl,--undefined=)
-
 # nl_link_statically(NAME DYNAMIC MODULE...) links the objects of the executable DYNAMIC with the modules' archives.
 function(nl_link_statically name dynamic)
   add_executable(${name} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:${dynamic}> $<TARGET_OBJECTS:nl_static_link>)

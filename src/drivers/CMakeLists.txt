@@ -8,6 +8,7 @@ nl_link_archives()
 nl_static_program(nomad-lite-shim programs/shim_main.cc programs/log_writer.cc programs/stop_recorder.cc programs/launcher.cc programs/process_family.cc programs/device_filter.cc
   programs/item_streams.cc programs/sequence_runner.cc processes/item_processes.cc
   ${CMAKE_SOURCE_DIR}/src/supervisor/programs/log_stream.cc)
+target_link_options(nomad-lite-shim PRIVATE ${nl_thread_functions})
 
 # The http driver's program, beside the supervisor's: it shares libraries with the agent, since libcurl comes with many.
 add_executable(nomad-lite-http programs/http_main.cc programs/http_exchange.cc artifacts/egress.cc
