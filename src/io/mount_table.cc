@@ -97,6 +97,31 @@ std::string unmounted_point_of(const std::string& path) {
     return "";
 }
 
+std::string resolve_local_links(const std::vector<MountEntry>& table, const std::string& path) {
+    constexpr int kLinksMax = 40;
+    std::filesystem::path rest = path;
+    for (int links = 0; links < kLinksMax; ++links) {
+        std::filesystem::path next;
+        bool has_followed = false;
+        for (const std::filesystem::path& part : rest) {
+            next /= part;
+            const MountEntry* mount = mount_of_path(table, next.lexically_normal());
+            if (has_followed || (mount != nullptr && mount->has_server())) {
+                continue;
+            }
+            std::error_code no_link;
+            const std::filesystem::path target = std::filesystem::read_symlink(next, no_link);
+            has_followed = !no_link;
+            next = has_followed ? next.parent_path() / target : next;
+        }
+        rest = std::move(next);
+        if (!has_followed) {
+            break;
+        }
+    }
+    return rest.lexically_normal();
+}
+
 bool has_local_data(const std::string& path) {
     // Other file systems in user space, such as mergerfs, may be on local disks.
     static constexpr auto kRemoteFuse = std::to_array<std::string_view>(
@@ -108,16 +133,13 @@ bool has_local_data(const std::string& path) {
          "fuse.s3fs"}
     );
     const std::vector<MountEntry> table = read_mount_table();
-    const auto is_elsewhere = [&](const std::string& name) {
-        const MountEntry* mount = mount_of_path(table, name);
-        return mount != nullptr &&
-               (mount->point == "/run" ||
-                (mount->type.starts_with("fuse") ? std::ranges::contains(kRemoteFuse, mount->type)
-                                                 : mount->has_server()));
-    };
+    const std::string real = resolve_local_links(table, path);
+    const MountEntry* mount = mount_of_path(table, real);
+    if (mount != nullptr && mount->has_server()) {
+        return mount->type.starts_with("fuse") && !std::ranges::contains(kRemoteFuse, mount->type);
+    }
     std::error_code absent;
-    return !is_elsewhere(path) && !std::filesystem::is_other(path, absent) &&
-           !is_elsewhere(std::filesystem::weakly_canonical(path, absent));
+    return (mount == nullptr || mount->point != "/run") && !std::filesystem::is_other(real, absent);
 }
 
 }  // namespace nl::io

@@ -33,6 +33,9 @@ std::string unmounted_point_of(const std::string& path);
 /// Returns the mount that has the absolute path, or null. It follows no links.
 const MountEntry* mount_of_path(const std::vector<MountEntry>& table, const std::string& path);
 
+/// Resolves the links in an absolute path, except those on a mount whose server might not answer.
+std::string resolve_local_links(const std::vector<MountEntry>& table, const std::string& path);
+
 /// Returns false for a path that has no data on this machine's disks: a socket, a device, the
 /// runtime state in /run, or a directory on a file server. It does not wait for such a server.
 bool has_local_data(const std::string& path);
