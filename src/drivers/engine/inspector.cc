@@ -212,7 +212,11 @@ Result<Value::Map> EngineInspector::volumes(const Value& query) const {
 Result<Value::Map> EngineInspector::images(const Value& query) const {
     Value::Map out;
     for (const std::string& name : text_list_at(query, {"Images"})) {
-        const auto image = get("/images/" + percent_encode(name) + "/json");
+        auto image = get("/images/" + percent_encode(name) + "/json");
+        // In the containerd image store, an image whose tag has moved is known only by its digest.
+        if (const std::size_t at = name.find("@sha256:"); !image && at != std::string::npos) {
+            image = get("/images/" + percent_encode(name.substr(at + 1)) + "/json");
+        }
         if (image) {
             out[name] = describe_image(*image, images_.user_tag_time(*image));
         } else if (image.error().code != ErrorCode::NotFound &&
