@@ -386,7 +386,8 @@ def test_a_warning_that_undoes_a_success_comes_last(project):
     def last_line(*words):
         """Returns the last line of both streams together."""
         return project.host.run("sh", "-c", '"$@" 2>&1', "sh", BINARY, *words).stdout.splitlines()[-1]
-    app = {"image": "local/app:1", "environment": {"PASSWORD": "${PASSWORD}", "URL": "db://app:${PASSWORD}@db"}}
+    # `var set` cannot rebuild a value that has the old password twice.
+    app = {"image": "local/app:1", "environment": {"PASSWORD": "${PASSWORD}", "URL": "db://app:${PASSWORD}@db/${PASSWORD}"}}
     for password in ("good", "wrong"):
         project.write({".env": f"PASSWORD={password}\n"}, app=app)
         project.deploy()
