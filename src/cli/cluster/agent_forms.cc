@@ -91,7 +91,11 @@ std::optional<Error> batch_queue_absence(
     if (!client) {
         return client.error();
     }
-    const auto status = (*client)->get_cluster_status();
+    auto status = (*client)->get_cluster_status();
+    // On a busy machine, the time may run out before the connection has been refused.
+    if (!status && status.error().reason == ErrorReason::NoResponse) {
+        status = (*client)->get_cluster_status();
+    }
     if (!status && status.error().code == ErrorCode::Unavailable) {
         return status.error();
     }
