@@ -40,8 +40,10 @@ class Trial:
         done = subprocess.run([BINARY, "volume", "backup", *flags, "files"], env=self.site.machine.environment, capture_output=True, text=True,
                               timeout=10 * DEADLINE, check=False)
         print(done.stdout, done.stderr)
-        self.promised = tree(self.site.files) if done.returncode == 0 else self.promised
-        return done.returncode == 0
+        # restic does not prune while it keeps a backup that has lost data.
+        is_stored = done.returncode == 0 or "the backup succeeded, but older backups could not be removed" in done.stderr
+        self.promised = tree(self.site.files) if is_stored else self.promised
+        return is_stored
 
     def newest_file(self, directory):
         """Makes a backup, and returns the largest file that it has added there."""
