@@ -23,7 +23,8 @@ def test_the_guide_for_slurm():
         lab.wait_for_team()
         assert lab.sh("one", f"exec 2>&1; {submit}").stdout == block_of("slurm.md", "sbatch: warning")
         prints(watch, "             JOBID")
-        until("the first item's output", lambda: (lab.homes / "one/logs/fit-1_1.out").read_text() == "fitting model 1\n")
+        output = lab.homes / "one/logs/fit-1_1.out"
+        until("the first item's output", lambda: output.exists() and output.read_text() == "fitting model 1\n")
         prints(cancel, "JobID")
         node = lab.run(BINARY, "node", "status", "-quiet").strip()
         lab.run(BINARY, *declare.replace("NODE", node).split()[2:])
