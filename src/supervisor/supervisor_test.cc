@@ -82,15 +82,7 @@ protected:
         client_->shutdown([&](auto result) { ended.put(result); });
         EXPECT_TRUE(ended.take().has_value());
         client_.reset();
-        // What just ended may still be taking its own files away.
-        constexpr int kTries = 100;
-        std::error_code error;
-        for (int i = 0; i < kTries; ++i) {
-            std::filesystem::remove_all(dir_, error);
-            if (!error) {
-                break;
-            }
-        }
+        std::filesystem::remove_all(dir_);
     }
 
     void connect() {
@@ -607,11 +599,7 @@ TEST_F(SupervisorTest, ACopyOfItsDirectoryStartsTasksAfterTheOriginalsSupervisor
     client_->shutdown([&](auto result) { ended.put(result); });
     ASSERT_TRUE(ended.take().has_value());
     client_.reset();
-    const auto deadline = std::chrono::steady_clock::now() + kPatience;
-    while (std::filesystem::is_symlink(original)) {
-        ASSERT_LT(std::chrono::steady_clock::now(), deadline);
-        std::this_thread::yield();
-    }
+    ASSERT_FALSE(std::filesystem::is_symlink(original));
 
     // TearDown() ends the copy's task and its supervisor.
     client_ = std::move(*copy);

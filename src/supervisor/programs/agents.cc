@@ -194,8 +194,10 @@ void Server::serve(std::uint64_t connection, const FrameHeader& header, std::str
                 );
                 return;
             }
+            // Whoever gets the reply may remove the directory.
+            remove_own_files();
             send(connection, make_frame(Kind::Reply, header.id, ""));
-            leave();
+            _exit(0);
         case Kind::Interrupt:
             if (interrupt_tasks(monotonic_ns())) {
                 fail(connection, header.id, EBUSY, "tasks are stopping");

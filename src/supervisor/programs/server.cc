@@ -110,9 +110,13 @@ bool Server::is_idle() const {
     return true;
 }
 
-void Server::leave() {
+void Server::remove_own_files() {
     unlink(kSocketName);
     remove_fifo_folder();
+}
+
+void Server::leave() {
+    remove_own_files();
     _exit(0);
 }
 

@@ -145,6 +145,7 @@ private:
     /// whose timeouts have not passed.
     bool terminate_tasks(std::int64_t now);
     bool is_idle() const;
+    static void remove_own_files();
     [[noreturn]] static void leave();
     int timeout_ms() const;
     void become_guardian();
