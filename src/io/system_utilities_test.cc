@@ -1,15 +1,20 @@
 #include "io/files.h"
 #include "io/program_lookup.h"
 #include "io/spawn.h"
+#include "io/tcp_sockets.h"
 #include "io/unique_fd.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <netinet/in.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
+#include <fstream>
 
 namespace nl::io {
 namespace {
@@ -56,6 +61,36 @@ TEST(Spawn, ClosesOtherDescriptorsOnRequest) {
     const AnonymousFile file;
     EXPECT_EQ(run_shell_script("test -e " + file.path), 0);
     EXPECT_EQ(run_shell_script("test -e " + file.path, {.close_other_fds = true}), 1);
+}
+
+long reads_of_this_thread() {
+    std::ifstream counters("/proc/thread-self/io");
+    std::string name;
+    long count = 0;
+    while (counters >> name >> count && name != "syscr:") {
+    }
+    return count;
+}
+
+// Otherwise, clients that give up keep a busy server from ever reaching those that still wait.
+TEST(PeerAccount, AnAbandonedConnectionCostsNoMoreThanAnOpenOne) {
+    sockaddr_in address{.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    auto* const generic = reinterpret_cast<sockaddr*>(&address);
+    socklen_t size = sizeof address;
+    const UniqueFd listener(::socket(AF_INET, SOCK_STREAM, 0));
+    UniqueFd client(::socket(AF_INET, SOCK_STREAM, 0));
+    ASSERT_EQ(::bind(listener.get(), generic, size), 0);
+    ASSERT_EQ(::listen(listener.get(), 1), 0);
+    ASSERT_EQ(::getsockname(listener.get(), generic, &size), 0);
+    ASSERT_EQ(::connect(client.get(), generic, size), 0);
+    const UniqueFd accepted(::accept(listener.get(), nullptr, nullptr));
+
+    const long at_first = reads_of_this_thread();
+    EXPECT_EQ(peer_account(accepted.get()), ::geteuid());
+    const long when_open = reads_of_this_thread();
+    client = UniqueFd();
+    EXPECT_EQ(peer_account(accepted.get()), std::nullopt);
+    EXPECT_LE(reads_of_this_thread() - when_open, when_open - at_first);
 }
 
 TEST(ProgramLookup, FindsOnlyExecutableFiles) {

@@ -117,7 +117,11 @@ std::optional<std::uint32_t> peer_account(int socket) {
     if (owner || (!is_loopback && peer->address != own->address)) {
         return owner;
     }
-    // sock_diag is an optional module, and a kernel without it must not lock root out.
+    // sock_diag is an optional module, and a kernel without it must not lock root out. If it finds
+    // our own end, it works, and the slow table would only confirm that the other end is closed.
+    if (diagnosed_owner(*own, *peer)) {
+        return std::nullopt;
+    }
     for (const TcpSocket& one : read_tcp_sockets("/proc/self").value_or(std::vector<TcpSocket>())) {
         if (one.local == *peer && one.remote == *own && one.inode != 0) {
             return one.uid;
