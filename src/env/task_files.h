@@ -27,8 +27,10 @@ struct MakeAllocDir {
     /// The users of tasks that open the directory by its path on the node. No other account can
     /// enter it.
     std::vector<std::string> users{};
-    /// Those of raw_exec tasks, whose secrets/ is a link if 0.7.0 has started them.
-    std::vector<std::string> secrets_users{};
+    /// Those of raw_exec tasks.
+    std::vector<std::string> raw_exec_users{};
+    /// The tasks with a user that need a mount as secrets/. It is a link if 0.7.0 has started them.
+    std::vector<std::string> tasks_with_user{};
 };
 /// What MakeAllocDir answers if alloc/data did not exist. Otherwise its answer is empty.
 inline constexpr std::string_view kMadeAllocData = "data";
@@ -45,6 +47,9 @@ struct MakeTaskDir {
     bool link_secrets{};
     /// The task may run: what is there stays as it is.
     bool only_missing{};
+    /// The task opens its files by their paths on the node. Its user may be newer than the
+    /// allocation's directory, because a prestart task can create it.
+    bool admits_user{};
 };
 /// What MakeTaskDir answers if it was not there: the whole directory, or secrets/ alone. Otherwise
 /// its answer is empty.

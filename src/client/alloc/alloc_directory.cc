@@ -26,7 +26,10 @@ env::MakeAllocDir alloc_directory(const model::Allocation& alloc) {
             out.users.push_back(task.user);
         } else if (task.driver == "raw_exec") {
             out.users.push_back(task.user);
-            out.secrets_users.push_back(task.user);
+            out.raw_exec_users.push_back(task.user);
+        }
+        if ((task.driver == "qemu" || task.driver == "raw_exec") && !task.user.empty()) {
+            out.tasks_with_user.push_back(task.name);
         }
     }
     return out;

@@ -15,7 +15,8 @@ env::MakeTaskDir task_directory(
         // Following a link would take access to the directory that has all tasks' secrets.
         !has_own_files(task.driver) &&
             ((task.driver != "qemu" && task.driver != "raw_exec") || task.user.empty()),
-        only_missing
+        only_missing,
+        !has_own_files(task.driver)
     };
 }
 

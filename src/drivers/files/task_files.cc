@@ -60,8 +60,8 @@ std::vector<std::string> admitted_users(
     const env::MakeAllocDir& work, const std::vector<std::string>& dropped
 ) {
     std::vector<std::string> out = work.users;
-    if (std::ranges::contains(work.secrets_users, "") ||
-        std::ranges::contains(work.secrets_users, "root")) {
+    if (std::ranges::contains(work.raw_exec_users, "") ||
+        std::ranges::contains(work.raw_exec_users, "root")) {
         out.append_range(dropped);
     }
     return out;
@@ -307,21 +307,23 @@ void DiskTaskFiles::close_existing(std::vector<env::MakeAllocDir> allocs) {
                 io::log_error("client", "cannot close a directory to other accounts: {}", closed.error().message);
             }
         };
-        std::vector<std::string> linked_users;
         for (const env::MakeAllocDir& work : allocs) {
             const std::string base = alloc_dir(work.alloc);
             restrict_to(base, admitted_users(work, options_.dropped_users));
-            // A task that 0.7.0 has started reaches its secrets through a link.
-            for (const std::string& task : io::list_directory(base).value_or(std::vector<std::string>())) {
-                struct stat own{};
+            // Following such a link takes access to the directory that has all tasks' secrets.
+            for (const std::string& task : work.tasks_with_user) {
+                const std::string secrets = base + "/" + task + "/secrets";
+                const std::string memory = secrets_of(work.alloc, task);
                 std::error_code error;
-                if (::lstat((base + "/" + task).c_str(), &own) == 0 && own.st_uid != 0 &&
-                    std::filesystem::is_symlink(base + "/" + task + "/secrets", error)) {
-                    linked_users.append_range(work.secrets_users);
+                if (!std::filesystem::is_symlink(secrets, error) || !io::exists(memory)) {
+                    continue;
+                }
+                if (const auto placed = place_secrets({work.alloc, task, ""}, memory, secrets); !placed) {
+                    io::log_error("client", "cannot mount a task's secrets: {}", placed.error().message);
                 }
             }
         }
-        restrict_to(secrets_root(), linked_users);
+        restrict_to(secrets_root(), {});
     });
 }
 
@@ -337,6 +339,9 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MakeTaskDir& work) {
     }
     const bool known = io::exists(base);
     NL_TRY(const UserIds owner, user_ids(work.user));
+    if (work.admits_user && owner.uid > 0) {
+        NL_TRY_VOID(close_directory(alloc_dir(work.alloc), other_accounts({work.user})));
+    }
     NL_TRY_VOID(make_dir(base, 0755, owner));
     NL_TRY_VOID(make_data_dir(base + "/local", owner));
     NL_TRY_VOID(make_dir(base + "/tmp", 01777));
