@@ -13,16 +13,19 @@ bool is_agent_process(int pid) {
 }
 
 std::optional<RunningAgent> running_agent(const std::string& data_dir) {
-    const Value file = wire::parse_json(io::read_file(data_dir + "/addresses.json").value_or(""))
-                           .value_or(Value());
+    const std::string path = data_dir + "/addresses.json";
+    const Value file = wire::parse_json(io::read_file(path).value_or("")).value_or(Value());
     Value::Map fields = file.as_map() != nullptr ? *file.as_map() : Value::Map{};
     const std::int64_t* pid = fields["pid"].as_int();
     const std::string* http = fields["http"].as_string();
     if (pid == nullptr || !is_agent_process(static_cast<int>(*pid))) {
         return std::nullopt;
     }
+    std::error_code error;
     return RunningAgent{
-        .pid = static_cast<int>(*pid), .http_address = http != nullptr ? *http : ""
+        .pid = static_cast<int>(*pid),
+        .http_address = http != nullptr ? *http : "",
+        .started = std::filesystem::last_write_time(path, error)
     };
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 // Reads what an agent records about itself in its data directory.
 
+#include <filesystem>
 #include <optional>
 #include <string>
 
@@ -10,6 +11,7 @@ struct RunningAgent {
     int pid{0};
     /// The agent's HTTP address, as "host:port".
     std::string http_address;
+    std::filesystem::file_time_type started{};
 };
 /// Returns the running agent that uses `data_dir`, if any.
 std::optional<RunningAgent> running_agent(const std::string& data_dir);

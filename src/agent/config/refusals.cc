@@ -359,6 +359,15 @@ std::vector<std::string> upgrade_notices(const Config& config, const api::JobNee
             jobs.empty() ? "" : fmt::format(", such as {},", fmt::join(jobs, ", "))
         ));
     }
+    // Only the accounts of running processes can be listed, so a nightly job would go unnoticed.
+    if (config.client && config.plugin.contains("raw_exec") &&
+        !config.client->options.contains(kDroppedUsersOption)) {
+        out.push_back(fmt::format(
+            "If a raw_exec task changes to another account, as with runuser, that account needs an "
+            "entry in the client option {} to read the task's files.",
+            kDroppedUsersOption
+        ));
+    }
     for (const char* name : {"nomad-driver-podman", "containerd-driver"}) {
         if (config.plugin.contains(name) && !config.plugin.at(name).config.contains("allow_caps")) {
             out.push_back(fmt::format(

@@ -22,6 +22,7 @@
 
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <charconv>
 #include <csignal>
 #include <filesystem>
@@ -94,6 +95,18 @@ bool AgentRestart::runs_other_program() const {
                fmt::format("/proc/{}/exe", agent->pid), machine_->program(), error
            ) &&
            !error;
+}
+
+bool AgentRestart::runs_older_config() const {
+    namespace fs = std::filesystem;
+    const auto agent = install::running_agent(data_dir_);
+    std::error_code error;
+    const fs::directory_iterator files(machine_->at(install::kConfigDirectory), error);
+    return agent && std::ranges::any_of(files, [&](const fs::directory_entry& file) {
+               const fs::path kind = file.path().extension();
+               return (kind == ".hcl" || kind == ".json" || kind == ".env") &&
+                      file.last_write_time(error) > agent->started;
+           });
 }
 
 Result<void> AgentRestart::check_quorum() const {
@@ -194,7 +207,7 @@ Result<void> AgentRestart::check_defaults(bool changes_defaults, bool is_last_ch
     }
     return failure(
         "this program's defaults would refuse what is listed above. Add those lines to a file in "
-        "{}, or accept the refusals with -force",
+        "{} and run this command again, or accept the refusals with -force",
         machine_->at(install::kConfigDirectory)
     );
 }

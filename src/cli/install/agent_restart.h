@@ -20,6 +20,8 @@ public:
 
     /// Returns true if the agent is running another file than the installed program.
     bool runs_other_program() const;
+    /// Returns true if a configuration file has changed since the agent started.
+    bool runs_older_config() const;
     /// Fails if the other servers have no quorum without this one, unless -force is set.
     Result<void> check_quorum() const;
     /// Fails if the running agent's cluster has a server that this program cannot work with, or a

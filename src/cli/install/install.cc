@@ -233,13 +233,16 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
     NL_TRY_VOID(check_team_setup(context, *found));
     NL_TRY_VOID(check_slurm_flag(context, machine));
     const bool is_upgrade = install::is_other_program_installed(machine);
+    const bool is_edited =
+        AgentRestart(context, machine, service, found->merged).runs_older_config();
     NL_TRY(const bool is_new, configure_agent(context, machine, *found, service.may_have_flags()));
     NL_TRY(const bool other_team, configure_team(context, machine));
     NL_TRY_VOID(install::keep_ipc_after_logout(machine, machine.has(install::kTeamConfig)));
     NL_TRY(const install::FoundConfig now, install::find_config(machine));
     const agent::Config& config = now.merged;
     const AgentRestart restart(context, machine, service, config);
-    const bool is_outdated = is_upgrade || by_package || restart.runs_other_program() ||
+    const bool is_outdated = is_upgrade || by_package || is_edited ||
+                             restart.runs_other_program() ||
                              install::has_unconfirmed_program(machine);
     const bool changes_defaults =
         is_outdated && !context.on("no-start") && restart.replaces_open_release();

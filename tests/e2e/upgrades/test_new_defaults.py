@@ -53,6 +53,25 @@ def test_a_task_that_drops_its_privileges_keeps_its_files_after_the_printed_step
         assert "Permission denied" in a.run("setpriv", "--reuid", "bin", "cat", page, code=1)
 
 
+def test_the_user_of_a_running_task_keeps_its_own_secrets_and_reaches_no_others():
+    with Site(1) as site:
+        a = machine_of(site, "a", 1)
+        a.run(LAST_RELEASE, "install")
+        until("the node", a.ready_nodes)
+        job = JOB % ("own", "raw_exec", "echo word > secrets/own; exec sleep 100001")
+        (a.root / "job.hcl").write_text(job.replace("config {", 'user = "daemon"\nconfig {'))
+        a.installed_cli("job", "run", "-detach", a.root / "job.hcl")
+        task = until("the task", lambda: a.run("pgrep", "-u", "daemon", "-fx", "sleep 100001", code=None)).strip()
+        directory = a.run("readlink", f"/proc/{task}/cwd").strip()
+
+        a.run(BINARY, "install")
+        as_user = ("setpriv", "--reuid", "daemon")
+        until("the refusal", lambda: "Permission denied" in a.run(*as_user, "ls", f"{directory}/../../.secrets/.", code=None))
+        assert a.run(*as_user, "cat", f"{directory}/secrets/own") == "word\n"
+        a.installed_cli("job", "stop", "-purge", "-yes", "own")
+        until("the removal", lambda: "No such file" in a.installed_cli("system", "gc") + a.run("ls", directory, code=None))
+
+
 def test_neither_a_stopped_agent_nor_a_missing_token_skips_the_check():
     with Site(2) as site:
         a, b = machine_of(site, "a", 1), machine_of(site, "b", 2)
@@ -64,3 +83,7 @@ def test_neither_a_stopped_agent_nor_a_missing_token_skips_the_check():
         for machine in (a, b):
             said = machine.run(BINARY, "install", code=1)
             assert "would find /etc/nomad.d empty" in said and "the agent was upgraded" in said and machine.runs(BINARY), said
+        # The agent that already runs the new program must get the printed lines too.
+        add_printed_lines(b, said)
+        assert "up to date" not in b.run(BINARY, "install")
+        assert "up to date" in b.run(BINARY, "install")
