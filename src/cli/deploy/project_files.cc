@@ -318,10 +318,16 @@ bool IgnoreRules::has_exceptions() const {
 }
 
 bool IgnoreRules::has_exception_for(std::string_view path) const {
-    return std::ranges::any_of(rules_, [&](const Rule& rule) {
-        return rule.is_exception &&
-               matches_ignore_pattern(strings::split(rule.pattern, "/"), strings::split(path, "/"));
-    });
+    bool is_ignored = false;
+    for (const Rule& rule : rules_) {
+        if (matches_ignore_pattern(strings::split(rule.pattern, "/"), strings::split(path, "/"))) {
+            if (rule.is_exception && !is_ignored) {
+                return true;
+            }
+            is_ignored = !rule.is_exception;
+        }
+    }
+    return false;
 }
 
 bool IgnoreRules::includes_by_name(std::string_view path) const {

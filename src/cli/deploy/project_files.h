@@ -26,7 +26,8 @@ public:
     bool ignores(std::string_view path) const;
     /// Returns true if a `!` rule could re-include files in an ignored directory.
     bool has_exceptions() const;
-    /// Returns true if a `!` rule matches the path, or a directory above it.
+    /// Returns true if a `!` rule matches the path, or a directory above it, and does not just
+    /// undo an earlier rule, as in an allowlist.
     bool has_exception_for(std::string_view path) const;
     /// Returns true if a `!` rule names exactly this path.
     bool includes_by_name(std::string_view path) const;

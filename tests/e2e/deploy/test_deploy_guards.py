@@ -122,6 +122,10 @@ def test_a_site_in_a_repository_publishes_only_the_built_files_that_git_ignores(
     write(site, {".dockerignore": "!*.pdf\n!built\n"})
     url = deploy(agent, site, "-static", ".").stdout.strip()
     assert [visit(url + path, "127.0.0.1")[0] for path in ("backup.sql", "built/search.json", "wanted.pdf")] == [404, 200, 200]
+    # An exception that only undoes the rule before it says nothing about what git ignores.
+    write(site, {".dockerignore": "*\n!index.html\n!built\n!built/*.csv\n", "built/table.csv": ""})
+    url = deploy(agent, site, "-static", ".").stdout.strip()
+    assert [visit(url + path, "127.0.0.1")[0] for path in ("built/search.json", "built/table.csv", "built/site.css")] == [404, 200, 200]
     assert visit(deploy(agent, site / "built").stdout.strip() + "search.json", "127.0.0.1")[0] == 200
 
 
