@@ -13,6 +13,7 @@
 #include "base/strings.h"
 #include "base/testing/source_dir.h"
 #include "detect/application.h"
+#include "detect/dockerfile.h"
 #include "detect/generated_file.h"
 #include "detect/stacks/stack.h"
 #include "detect/startup_advice.h"
@@ -277,6 +278,25 @@ TEST(GeneratedFile, RemembersOptionsAndNoticesEdits) {
     EXPECT_TRUE(is_edited(text + "# mine\n"));
     EXPECT_TRUE(is_edited(strings::replace_all(text, "shop", "blog")));
     EXPECT_FALSE(read_generation_record("job {}\n"));
+}
+
+TEST(Dockerfile, FindsEveryFormOfACopyIntoAVolume) {
+    const StringMap files{{"rootfs/var/lib/app/code", ""}, {"conf/etc/app", ""}};
+    const DockerfileInfo built{
+        .environment = {{"ROOT", "/var/lib/app"}}, .working_directory = "/var/lib"
+    };
+    const auto copies = [&](const std::string& line) {
+        return copies_files_to(
+            read_dockerfile("FROM base\n" + line), built, tree_in_memory(files), "/var/lib/app"
+        );
+    };
+    for (const char* line :
+         {"COPY x /var/lib/app", "COPY x app/deep/", "COPY x $ROOT/", "COPY conf rootfs/ /"}) {
+        EXPECT_TRUE(copies(line)) << line;
+    }
+    for (const char* line : {"COPY x /var/lib/apps", "COPY conf /", "COPY . ."}) {
+        EXPECT_FALSE(copies(line)) << line;
+    }
 }
 
 }  // namespace

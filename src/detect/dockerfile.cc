@@ -6,6 +6,7 @@
 #include "wire/value_json.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <map>
 
 namespace nl::detect {
@@ -148,7 +149,9 @@ DockerfileInfo read_dockerfile(std::string_view text) {
         } else if (instruction == "WORKDIR") {
             out.working_directory = path_in_image(args.back(), variables, out);
         } else if (instruction == "COPY" || instruction == "ADD") {
-            out.copied_to.push_back(path_in_image(args.back(), variables, out));
+            for (std::size_t at = 1; at + 1 < args.size() || at == 1; ++at) {
+                out.copies.emplace_back(args[at], path_in_image(args.back(), variables, out));
+            }
         } else if (instruction == "EXPOSE" && !has_own_port) {
             const std::int64_t port = first_tcp_port(args, variables);
             has_own_port = port > 0;
@@ -156,6 +159,26 @@ DockerfileInfo read_dockerfile(std::string_view text) {
         }
     }
     return out;
+}
+
+bool copies_files_to(
+    const DockerfileInfo& own,
+    const DockerfileInfo& built,
+    const SourceTree& tree,
+    const std::string& path
+) {
+    const BuildVariables inherited(built.environment.begin(), built.environment.end());
+    return std::ranges::any_of(own.copies, [&](const DockerfileCopy& copy) {
+        const std::string to = expand_build_variables(copy.destination, inherited);
+        const auto below = std::filesystem::path(path).lexically_relative(strings::clean_path(
+            std::filesystem::path("/" + built.working_directory).append(to).string()
+        ));
+        if (*below.begin() == "..") {
+            return below.filename() == "..";
+        }
+        return below == "." ||
+               !tree.list(strings::clean_path(copy.source + "/" + below.string())).empty();
+    });
 }
 
 }  // namespace nl::detect

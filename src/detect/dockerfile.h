@@ -1,12 +1,21 @@
 #pragma once
 // Extracts the settings that `deploy` needs from a Dockerfile.
 
+#include "detect/source_tree.h"
+
 #include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace nl::detect {
+
+/// One source of a COPY or an ADD.
+struct DockerfileCopy {
+    std::string source;
+    /// It is relative if the base image sets its WORKDIR.
+    std::string destination;
+};
 
 /// Settings of the final build stage, including those inherited from earlier stages.
 struct DockerfileInfo {
@@ -16,8 +25,9 @@ struct DockerfileInfo {
     std::vector<std::string> volumes{};
     /// VOLUME paths that depend on variables that the file does not set.
     std::vector<std::string> unresolved_volumes{};
-    /// The destinations of COPY and ADD. They are relative if the base image sets their WORKDIR.
-    std::vector<std::string> copied_to{};
+    std::vector<DockerfileCopy> copies{};
+    /// The image's environment, which only a built image tells.
+    StringMap environment{};
     std::string working_directory{};
     /// True if there is a CMD or an ENTRYPOINT.
     bool has_command{};
@@ -26,5 +36,13 @@ struct DockerfileInfo {
 };
 
 DockerfileInfo read_dockerfile(std::string_view text);
+
+/// Returns true if the Dockerfile of the `built` image copies files of `tree` to or below `path`.
+bool copies_files_to(
+    const DockerfileInfo& own,
+    const DockerfileInfo& built,
+    const SourceTree& tree,
+    const std::string& path
+);
 
 }  // namespace nl::detect

@@ -392,6 +392,10 @@ Result<detect::DockerfileInfo> inspect_image(Api& api, const std::string& image)
             out.port = port;
         }
     }
+    for (const Doc entry : Doc(config)["config"]["Env"].list()) {
+        const std::string text = entry.text();
+        out.environment[text.substr(0, text.find('='))] = text.substr(text.find('=') + 1);
+    }
     out.working_directory = Doc(config)["config"]["WorkingDir"].text();
     for (const auto& [path, unused] : Doc(config)["config"]["Volumes"].map()) {
         out.volumes.push_back(strings::clean_path("/" + path));

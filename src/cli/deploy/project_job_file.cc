@@ -340,13 +340,7 @@ Result<void> ProjectJobFile::adopt_built_image(
     const detect::DockerfileInfo own =
         detect::read_dockerfile(tree_.text(dockerfile_of(context_, tree_, draft)));
     for (const std::string& path : declared.volumes) {
-        const bool is_copied_to = std::ranges::any_of(own.copied_to, [&](const std::string& copy) {
-            return (strings::clean_path(
-                        copy.starts_with('/') ? copy : declared.working_directory + "/" + copy
-                    ) +
-                    "/")
-                .starts_with(path + "/");
-        });
+        const bool is_copied_to = detect::copies_files_to(own, declared, tree_, path);
         const bool is_chosen = std::ranges::contains(generated_->options.volumes, path) ||
                                std::ranges::contains(own.volumes, path) ||
                                std::ranges::contains(facts.discarded_paths, path);
