@@ -1,11 +1,14 @@
 #include "release/version_values.h"
 
 #include "compose/env_secrets.h"
+#include "expr/capture_adapter.h"
 #include "release/import_record.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
+#include <ranges>
 #include <set>
 
 namespace nl::release {
@@ -44,6 +47,25 @@ bool is_secret_file(const model::Job& job, const std::string& item) {
             });
         });
     });
+}
+
+/// Splits SMTP_USER into SMTP_ and USER.
+std::pair<std::string_view, std::string_view> split_last_word(std::string_view name) {
+    const std::size_t start = name.rfind('_') + 1;
+    return {name.substr(0, start), name.substr(start)};
+}
+
+/// Returns the part of a value that can be a credential. Numbers, switches and addresses have none,
+/// unless the name's last word says so: TOKEN_TTL is a setting, but API_TOKEN is not.
+std::string credential_in(const std::string& name, const std::string& value) {
+    if (const std::string login = expr::first_capture(value, R"(^[^/]*://([^/?]*:.*)@)");
+        !login.empty()) {
+        return login + expr::first_capture(value, R"((\?.*))");
+    }
+    const bool is_setting =
+        !compose::looks_secret(split_last_word(name).second, "") &&
+        expr::contains_match(value, R"((?i)^(\d{1,6}[smhd]?|true|false|https?://[^?@]*)$)");
+    return !is_setting && compose::looks_secret(name, value) ? value : "";
 }
 
 }  // namespace
@@ -131,11 +153,24 @@ std::vector<std::string> changed_secrets(
 ) {
     std::vector<std::string> names = differing_items(current, earlier);
     std::erase_if(names, [&](const std::string& name) {
-        return !current.contains(name) || !earlier.contains(name) ||
-               !(is_secret_file(job, name) || compose::looks_secret(name, current.at(name)) ||
-                 compose::looks_secret(name, earlier.at(name)));
+        return !current.contains(name) || !earlier.contains(name);
     });
-    return names;
+    const auto is_rotated = [&](const std::string& name) {
+        return is_secret_file(job, name) ||
+               credential_in(name, current.at(name)) != credential_in(name, earlier.at(name));
+    };
+    std::set<std::string_view> logins;
+    for (const std::string& name : names | std::views::filter(is_rotated)) {
+        logins.insert(split_last_word(name).first);
+    }
+    // A password is of no use with another account.
+    const auto stays = [&](const std::string& name) {
+        const auto [login, word] = split_last_word(name);
+        constexpr std::array<std::string_view, 4> kAccount{"USER", "USERNAME", "ID", "HOST"};
+        return is_rotated(name) ||
+               (logins.contains(login) && std::ranges::contains(kAccount, word));
+    };
+    return {std::from_range, names | std::views::filter(stays)};
 }
 
 StringMap with_current_items(

@@ -41,7 +41,8 @@ bool has_user_value(const StringMap& stored, const std::string& name);
 /// Returns the names whose values differ, or that only one side has. The record is left out.
 std::vector<std::string> differing_items(const StringMap& one, const StringMap& other);
 
-/// Returns the names that look secret or that `job` mounts as a secret, and whose values differ.
+/// Returns the names whose credentials differ, or that `job` mounts as a secret, together with the
+/// changed accounts to which they belong.
 std::vector<std::string> changed_secrets(
     const StringMap& current, const StringMap& earlier, const model::Job& job
 );

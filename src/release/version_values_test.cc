@@ -125,6 +125,26 @@ TEST(VersionValues, ARotatedPasswordSurvivesItsAdoptionAndThenFollowsTheProject)
     }
 }
 
+TEST(VersionValues, ARollbackKeepsCredentialsWithTheirAccountsButNoSettings) {
+    const auto values = [](int n) {
+        return StringMap{
+            {"SMTP_USER", fmt::format("user{}", n)},
+            {"SMTP_PASSWORD", fmt::format("{}", n)},
+            {"SECRET_KEY_BASE", fmt::format("base{}", n)},
+            {"ROTATED_URL", fmt::format("redis://:word{}@cache", n)},
+            {"SIGNED_URL", fmt::format("redis://a:word@cache?token={}", n)},
+            {"MOVED_URL", fmt::format("postgres://app:word@db{}/app", n)},
+            {"TOKEN_TTL", fmt::format("{}", n)},
+            {"KEYCLOAK_URL", fmt::format("https://login{}.test", n)},
+            {"OTHER_USER", fmt::format("user{}", n)}
+        };
+    };
+    const std::vector<std::string> kept{
+        "ROTATED_URL", "SECRET_KEY_BASE", "SIGNED_URL", "SMTP_PASSWORD", "SMTP_USER"
+    };
+    EXPECT_EQ(changed_secrets(values(2), values(1), {}), kept);
+}
+
 TEST(VersionValues, AValueThatVarSetHasReplacedNeverReturns) {
     VersionedJob job(StringMap{{"KEY", "revoked"}});
     job.var_set("KEY", "b");

@@ -269,12 +269,18 @@ Result<std::string> announce_value_changes(
     if (names.empty()) {
         return "";
     }
+    const std::string secret = fmt::format(
+        ", because they look secret or belong to a secret. To restore them too: nomad-lite job "
+        "rollback -restore-secrets {} {}\n",
+        job,
+        version
+    );
     return fmt::format(
-        "The values of {} that were deployed after version {} stay{}. To change one: nomad-lite "
+        "The values of {} that were deployed after version {} stay{}To change one: nomad-lite "
         "var set nomad/jobs/{} NAME=VALUE",
         fmt::join(names, ", "),
         version,
-        has_values && values != RevertedValues::Kept ? ", because they look secret" : "",
+        has_values && values != RevertedValues::Kept ? secret : ". ",
         job
     );
 }
