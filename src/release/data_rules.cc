@@ -78,13 +78,14 @@ Result<void> check_postgres_data(
         const bool finds_data = std::ranges::any_of(found, [&](const PostgresData& one) {
             return one.task == data.task && !one.majors.empty();
         });
-        if (!finds_data && data.has_other_directory && wanted_tasks > 1) {
+        if (!finds_data && data.other_major != 0 &&
+            (wanted_tasks > 1 || data.other_major == data.image_major)) {
             return fail(
                 ErrorCode::Conflict,
                 "{0} would start with an empty database next to its data in the volume {1}, "
-                "while other services use it, so nothing was changed. Change PGDATA or the mount "
-                "back. To "
-                "move the data, follow docs/guides/postgres-upgrade.md, which starts {0} alone",
+                "so nothing was changed. Change PGDATA or the mount back. For a new major version, "
+                "follow docs/guides/postgres-upgrade.md, which starts {0} alone. If you have "
+                "copied the data yourself, or want an empty database, pass -upgrade-postgres",
                 data.task,
                 data.volume
             );

@@ -18,13 +18,13 @@ struct PostgresData {
     int image_major{};
     /// Those of the data at the paths that the task may use.
     std::vector<int> majors{};
-    /// True if the volume, which may no longer be mounted, has data at the path that the running
-    /// version uses instead.
-    bool has_other_directory{};
+    /// That of the data at the path that the running version uses instead, in a volume that may no
+    /// longer be mounted; 0 if there is none.
+    int other_major{};
 };
 
 /// Fails, with the steps of an upgrade, if a task would find another major version's data, or would
-/// serve others from an empty directory next to its data.
+/// start empty next to its data, unless it does so alone, for an upgrade.
 Result<void> check_postgres_data(
     const model::Job& job, const std::string& namespace_, const std::vector<PostgresData>& found
 );

@@ -202,7 +202,7 @@ private:
              id + "_rows",
              next.major,
              has_data ? std::vector{own.data[next.data_directory]} : std::vector<int>(),
-             !has_data && !own.data.empty()}
+             has_data || own.data.empty() ? 0 : own.data.begin()->second}
         };
         const auto plan = plan_deployment(job, project_, facts);
         if (!plan) {

@@ -166,7 +166,7 @@ Result<void> add_postgres_data(
                     !(major == data.image_major && has_moved(volume))) {
                     data.majors.push_back(major);
                 } else if (major != 0) {
-                    data.has_other_directory = true;
+                    data.other_major = major;
                 }
             }
             out.push_back(std::move(data));

@@ -220,7 +220,7 @@ void add_deploy_commands(Registry& registry) {
         .bool_flag("no-build", "Reuse the image that is currently running.")
         .bool_flag(
             kUpgradePostgresFlag,
-            "Deploy another major version of PostgreSQL, whose image upgrades the data by itself."
+            "Skip the checks of PostgreSQL's data, as for an image that upgrades it by itself."
         )
         .text_flag("image", "Use this image, from any registry.")
         .text_flag(

@@ -97,6 +97,10 @@ def test_the_guide_and_its_way_back(name):
         dump, start_database, load = COMMANDS[is_compose:-1:2]
         file.write_text(original.replace(*PAUSED))
         run(dump)
+        if is_compose:
+            file.write_text(original.replace(*PAUSED).replace("postgresql/data", "postgresql"))
+            assert "would start with an empty database" in run("nomad-lite deploy", code=1)
+            file.write_text(original.replace(*PAUSED))
         edit(file, f"postgres:{old}", f"postgres:{new}")
         edit(file, *new_directory)
         run(start_database)
