@@ -249,6 +249,15 @@ Result<std::vector<std::string>> expand_glob_alternatives(std::string_view patte
     return out;
 }
 
+std::string from_shell_glob(std::string pattern) {
+    for (std::size_t at = 0; at < pattern.size(); at = after_glob_element(pattern, at)) {
+        if (pattern.compare(at, 2, "[!") == 0) {
+            pattern[at + 1] = '^';
+        }
+    }
+    return pattern;
+}
+
 Result<std::vector<std::string>> glob_paths(
     const std::string& directory, std::string_view pattern, const GlobFilter& may_enter
 ) {

@@ -15,6 +15,9 @@ namespace nl::cli {
 /// Returns one pattern for each combination of alternatives. Errors: InvalidArgument, TooLarge.
 Result<std::vector<std::string>> expand_glob_alternatives(std::string_view pattern);
 
+/// Turns the shell's negated classes, such as `[!a]`, into this syntax, where `!` is literal.
+std::string from_shell_glob(std::string pattern);
+
 using GlobFilter = std::function<bool(const std::string& path)>;
 
 /// Returns the sorted paths of the files and directories that match. A relative pattern is matched

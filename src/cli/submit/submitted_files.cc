@@ -103,8 +103,8 @@ Result<std::vector<std::string>> match_input_pattern(
     }
     NL_TRY_OR(
         auto paths,
-        mode == InputMode::Here ? glob_own_files(context, directory, pattern)
-                                : glob_paths(directory, pattern),
+        mode == InputMode::Here ? glob_own_files(context, directory, from_shell_glob(pattern))
+                                : glob_paths(directory, from_shell_glob(pattern)),
         "-each \"{}\"",
         pattern
     );

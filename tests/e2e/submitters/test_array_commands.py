@@ -187,6 +187,8 @@ def test_a_job_behind_its_user_s_array_is_told_how_to_pass_it(lab):
 def test_a_dry_run_creates_nothing(lab):
     before = jobs_of(lab)
     assert job(lab, "submit -here -dry-run -each 'a.*' -stdout 'out/{.}' -stderr 'out/{.}' -- wc -l").stdout == "wc -l a.csv > out/a 2>&1\n"
+    for mode in ("-upload .", "-here"):
+        assert job(lab, f"submit -dry-run {mode} -each '[!b-z].csv' 'wc -l < {{}}'").stdout == "wc -l < a.csv\n"
     assert job(lab, "submit -dry-run -upload . -each '[ab].csv' 'wc -l < {}'").stdout == "wc -l < a.csv\nwc -l < b.csv\n"
     assert jobs_of(lab) == before and not (lab.home / "out").exists()
 
