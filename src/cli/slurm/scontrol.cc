@@ -131,7 +131,7 @@ Result<void> signal_slurm_items(
             }
         }
     }
-    return out.value_or(failure("it is not running, so it cannot get a signal"));
+    return out.value_or(failure("it is not running, or its items have ended before the signal"));
 }
 
 Result<void> pause_slurm_job(Api& api, const SelectedItems& selected, bool ends) {
@@ -156,7 +156,7 @@ Result<void> requeue_slurm_items(const Context& context, Api& api, SelectedItems
     if (std::ranges::all_of(selected.items, [](const slurm::Item& item) {
             return item.state == slurm::State::Pending;
         })) {
-        return failure("it is not running");
+        return failure("it is not running, or its items have ended first");
     }
     outlast_own_job(context);
     // An array's first item has the array's number, but means only itself by it.

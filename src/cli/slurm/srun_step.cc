@@ -232,11 +232,6 @@ private:
                             : path;
     }
 
-    static bool is_mpi_launcher(const std::string& word) {
-        const std::string name = std::filesystem::path(word).stem();
-        return name == "mpirun" || name == "mpiexec";
-    }
-
     static bool uses_mpi(const std::string& path) {
         if (!io::is_executable_file(path)) {
             return false;
@@ -247,22 +242,24 @@ private:
     }
 
     /// Without PMI, each task would run as rank 0 of a world of its own, and succeed.
-    Result<void> refuse_mpi_program() const {
+    Result<void> refuse_mpi_program() {
         if (request_.tasks == 1 || request_.options.has("mpi")) {
             return {};
         }
-        // The program may follow a wrapper, such as env or numactl.
+        // Behind a script, MPI_Init must fail by itself, so it gets a launcher that it cannot
+        // reach. MPICH prints the first value. The second is for Open MPI, and the third keeps
+        // MPICH from reading it. A real launcher overrides them.
+        variables_["PMI_PORT"] = "srun, which cannot connect MPI tasks. Use mpirun, or --mpi=none.";
+        variables_["PMIX_NAMESPACE"] = "none";
+        variables_["MPIR_CVAR_PMI_VERSION"] = "1";
         const std::vector<std::string>& words = request_.options.arguments;
-        const auto found = std::ranges::find_if(words, [this](const std::string& word) {
-            return is_mpi_launcher(word) || uses_mpi(path_of_program(word));
-        });
-        if (found == words.end() || is_mpi_launcher(*found)) {
+        if (!uses_mpi(path_of_program(words[0]))) {
             return {};
         }
         return failure(
             "{} uses MPI, but srun cannot connect its tasks. Start it with: mpirun -np {} {}\n"
             "For independent copies, pass --mpi=none.",
-            *found,
+            words[0],
             request_.tasks,
             shell_line_of(words)
         );

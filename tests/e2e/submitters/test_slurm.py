@@ -98,6 +98,12 @@ def test_the_launcher_of_mpich_starts_its_ranks(lab):
     assert sorted(read(lab, "ranks").split()) == ["0", "1"]
 
 
+@pytest.mark.skipif(not shutil.which("mpiexec.hydra"), reason="needs MPICH")
+def test_an_mpi_program_fails_behind_a_script_unless_a_launcher_starts_it(lab):
+    assert "--mpi=none" in lab.sh("one", "srun -n2 sh -c 'mpivars || exit 3'", code=3).stderr
+    lab.sh("one", "srun -n2 --mpi=none sh -c mpivars && srun -n2 sh -c 'mpiexec.hydra -localhost 127.0.0.1 -n 1 mpivars'")
+
+
 def test_a_job_finds_these_commands_and_not_another_slurms(lab):
     lab.sh("one", "mkdir other; ln -s /bin/false other/srun; PATH=$PWD/other:$PATH nomad-lite slurm sbatch -W -o out --wrap 'srun echo ours'")
     assert read(lab, "out") == "ours\n"
@@ -225,7 +231,7 @@ def test_an_mpi_program_does_not_run_as_copies_of_rank_zero(lab):
     lab.sh("one", "echo 'int MPI_Init() { return 0; }' | cc -shared -xc -o libmpi.so -")
     lab.sh("one", "echo 'int MPI_Init(); int main() { return MPI_Init(); }' | cc -xc -o solve - -L. -lmpi -Wl,-rpath,$PWD")
     assert "mpirun -np 2 ./solve" in lab.sh("one", "srun -n2 ./solve", code=1).stderr
-    assert "mpirun -np 2 env A=b ./solve" in lab.sh("one", "srun -n2 env A=b ./solve", code=1).stderr.replace("'", "")
+    lab.sh("one", "srun -n2 md5sum ./solve")
     lab.sh("one", "srun -n2 --mpi=none ./solve && SLURM_MPI_TYPE=none srun -n2 ./solve && srun ./solve")
 
 
