@@ -16,11 +16,11 @@ namespace nl::server {
 namespace {
 
 bool has_step_ended(
-    const state::Snapshot& snapshot, const model::Plan& plan, const state::AllocView& previous
+    const state::Snapshot& snapshot, const model::Plan& plan, const model::PlanGroup& group
 ) {
     const model::Run* run = snapshot.run_of_version(*plan.job);
     const model::RunStep* step =
-        run == nullptr ? nullptr : snapshot.run_step(run->id, previous.task_group());
+        run == nullptr ? nullptr : snapshot.run_step(run->id, group.task_group);
     return step != nullptr && step->modify_index > plan.snapshot_index &&
            !model::is_running(step->state);
 }
@@ -69,7 +69,7 @@ std::vector<std::uint32_t> stale_placements(
             const bool has_succeeded =
                 !previous.server_terminal() &&
                 previous.client_status() == model::AllocClientStatus::Complete;
-            return (has_changed && has_succeeded) || has_step_ended(snapshot, plan, previous);
+            return has_changed && has_succeeded;
         }
         if (!stopped.contains(previous.id()) ||
             !sched::is_planned_disruption(snapshot, previous, now)) {
@@ -82,8 +82,13 @@ std::vector<std::uint32_t> stale_placements(
     const model::RunStep* array = only_step(snapshot, *plan.job);
     const bool is_outdated =
         array != nullptr && !plan.placements.empty() && has_array_changed(snapshot, *plan.job);
+    std::vector<bool> has_ended;
+    for (const model::PlanGroup& group : plan.groups) {
+        has_ended.push_back(has_step_ended(snapshot, plan, group));
+    }
     for (const model::Placement& placement : plan.placements) {
-        if (is_outdated || state::is_item_cancelled(array, placement.name_index)) {
+        if (is_outdated || has_ended[placement.group] ||
+            state::is_item_cancelled(array, placement.name_index)) {
             out.push_back(placement.number);
             continue;
         }

@@ -10,7 +10,7 @@
 
 namespace nl::server {
 
-/// Returns the numbers of the placements that would repeat finished batch work, retry a step that
+/// Returns the numbers of the placements that would repeat finished batch work, run a step that
 /// has ended, exceed a disruption limit, or start an item against its array's present limits.
 std::vector<std::uint32_t> stale_placements(
     const state::Snapshot& snapshot, const model::Plan& plan, WallTime now

@@ -349,6 +349,8 @@ TEST(JobLife, WorkflowsUnderFaults) {
     ASSERT_EQ(violation_in(run_steps, {.leader_loss = true, .clock_jumps = true}, 100), "");
     ASSERT_EQ(violation_in(run_steps, {.full_disks = true}, 100), "");
     ASSERT_EQ(violation_in(run_steps, kFullDisksToo, 300), "");
+    // The run is cancelled between the first plan and its commit.
+    EXPECT_EQ(run_steps(13269613, kFullDisksToo).violation, "");
 }
 
 TEST(JobLife, LostEndsOfEvaluationsAreWrittenAgain) {
