@@ -45,9 +45,11 @@ WRITER = """job "shop" {
         destination = "local/writer.py"
         data        = <<-END
           import contextlib, time, uuid, psycopg2
+          # Without keepalives, it would wait for hours if the primary died between a request and its answer.
+          SETTINGS = "host=pg user=postgres connect_timeout=2 tcp_user_timeout=3000 keepalives_idle=1 keepalives_interval=1"
           while True:
               time.sleep(0.2)
-              with contextlib.suppress(psycopg2.Error), contextlib.closing(psycopg2.connect("host=pg user=postgres connect_timeout=2 tcp_user_timeout=3000")) as link:
+              with contextlib.suppress(psycopg2.Error), contextlib.closing(psycopg2.connect(SETTINGS)) as link:
                   link.autocommit = True
                   while True:
                       row = uuid.uuid4().hex

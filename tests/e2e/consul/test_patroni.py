@@ -72,7 +72,7 @@ def members():
     with netns.NetCluster() as network, tempfile.TemporaryDirectory(prefix="nomad-lite-patroni-") as folder:
         os.chmod(folder, 0o755)
         network.make_namespaces(3)
-        network.start_servers(1, f'consul_api {{\n  http = "{network.subnet}.1:{CONSUL_PORT}"\n}}\n')
+        network.start_servers(1, f'acl {{\n  enabled = false\n}}\nconsul_api {{\n  http = "{network.subnet}.1:{CONSUL_PORT}"\n}}\n')
 
         def start():
             started.append(Member(network, len(started) + 2, folder))
