@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <ranges>
 #include <set>
 
@@ -49,10 +48,9 @@ bool is_secret_file(const model::Job& job, const std::string& item) {
     });
 }
 
-/// Splits SMTP_USER into SMTP_ and USER.
-std::pair<std::string_view, std::string_view> split_last_word(std::string_view name) {
-    const std::size_t start = name.rfind('_') + 1;
-    return {name.substr(0, start), name.substr(start)};
+/// Returns what the settings of one service share, such as SMTP_ or PG.
+std::string service_prefix(const std::string& name) {
+    return expr::first_capture(name, "^(PG|[^_]*_)");
 }
 
 /// Returns the part of a value that can be a credential. Numbers, switches and addresses have none,
@@ -60,10 +58,11 @@ std::pair<std::string_view, std::string_view> split_last_word(std::string_view n
 std::string credential_in(const std::string& name, const std::string& value) {
     if (const std::string login = expr::first_capture(value, R"(^[^/]*://([^/?]*:.*)@)");
         !login.empty()) {
-        return login + expr::first_capture(value, R"((\?.*))");
+        const std::string query = expr::first_capture(value, R"((\?.*))");
+        return compose::looks_secret(query, "") ? login + query : login;
     }
     const bool is_setting =
-        !compose::looks_secret(split_last_word(name).second, "") &&
+        !compose::looks_secret(name.substr(name.rfind('_') + 1), "") &&
         expr::contains_match(value, R"((?i)^(\d{1,6}[smhd]?|true|false|https?://[^?@]*)$)");
     return !is_setting && compose::looks_secret(name, value) ? value : "";
 }
@@ -159,16 +158,15 @@ std::vector<std::string> changed_secrets(
         return is_secret_file(job, name) ||
                credential_in(name, current.at(name)) != credential_in(name, earlier.at(name));
     };
-    std::set<std::string_view> logins;
+    std::set<std::string> logins;
     for (const std::string& name : names | std::views::filter(is_rotated)) {
-        logins.insert(split_last_word(name).first);
+        logins.insert(service_prefix(name));
     }
     // A password is of no use with another account.
     const auto stays = [&](const std::string& name) {
-        const auto [login, word] = split_last_word(name);
-        constexpr std::array<std::string_view, 4> kAccount{"USER", "USERNAME", "ID", "HOST"};
         return is_rotated(name) ||
-               (logins.contains(login) && std::ranges::contains(kAccount, word));
+               (logins.contains(service_prefix(name)) &&
+                expr::contains_match(name, "(USER|USERNAME|LOGIN|ID|HOST|PORT)$"));
     };
     return {std::from_range, names | std::views::filter(stays)};
 }

@@ -133,14 +133,22 @@ TEST(VersionValues, ARollbackKeepsCredentialsWithTheirAccountsButNoSettings) {
             {"SECRET_KEY_BASE", fmt::format("base{}", n)},
             {"ROTATED_URL", fmt::format("redis://:word{}@cache", n)},
             {"SIGNED_URL", fmt::format("redis://a:word@cache?token={}", n)},
-            {"MOVED_URL", fmt::format("postgres://app:word@db{}/app", n)},
+            {"MOVED_URL", fmt::format("postgres://app:word@db{0}/app?pool={0}", n)},
+            {"PGPASSWORD", fmt::format("word{}", n)},
+            {"PGPORT", fmt::format("{}", n)},
             {"TOKEN_TTL", fmt::format("{}", n)},
             {"KEYCLOAK_URL", fmt::format("https://login{}.test", n)},
             {"OTHER_USER", fmt::format("user{}", n)}
         };
     };
     const std::vector<std::string> kept{
-        "ROTATED_URL", "SECRET_KEY_BASE", "SIGNED_URL", "SMTP_PASSWORD", "SMTP_USER"
+        "PGPASSWORD",
+        "PGPORT",
+        "ROTATED_URL",
+        "SECRET_KEY_BASE",
+        "SIGNED_URL",
+        "SMTP_PASSWORD",
+        "SMTP_USER"
     };
     EXPECT_EQ(changed_secrets(values(2), values(1), {}), kept);
 }
