@@ -101,11 +101,15 @@ bool AgentRestart::runs_older_config() const {
     namespace fs = std::filesystem;
     const auto agent = install::running_agent(data_dir_);
     std::error_code error;
-    const fs::directory_iterator files(machine_->at(install::kConfigDirectory), error);
-    return agent && std::ranges::any_of(files, [&](const fs::directory_entry& file) {
-               const fs::path kind = file.path().extension();
-               return (kind == ".hcl" || kind == ".json" || kind == ".env") &&
-                      file.last_write_time(error) > agent->started;
+    const fs::path directory = machine_->at(install::kConfigDirectory);
+    const auto is_newer = [&](const fs::path& path) {
+        return agent && fs::last_write_time(path, error) > agent->started;
+    };
+    // Only the directory's time shows that a file was deleted, or was copied with its own time.
+    return is_newer(directory) ||
+           std::ranges::any_of(fs::directory_iterator(directory, error), [&](const fs::path& file) {
+               const fs::path kind = file.extension();
+               return (kind == ".hcl" || kind == ".json" || kind == ".env") && is_newer(file);
            });
 }
 

@@ -87,3 +87,5 @@ def test_neither_a_stopped_agent_nor_a_missing_token_skips_the_check():
         add_printed_lines(b, said)
         assert "up to date" not in b.run(BINARY, "install")
         assert "up to date" in b.run(BINARY, "install")
+        (b.config.parent / "zz-allowed.hcl").unlink()
+        assert "up to date" not in b.run(BINARY, "install")
