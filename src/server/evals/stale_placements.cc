@@ -82,12 +82,14 @@ std::vector<std::uint32_t> stale_placements(
     const model::RunStep* array = only_step(snapshot, *plan.job);
     const bool is_outdated =
         array != nullptr && !plan.placements.empty() && has_array_changed(snapshot, *plan.job);
-    std::vector<bool> has_ended;
-    for (const model::PlanGroup& group : plan.groups) {
-        has_ended.push_back(has_step_ended(snapshot, plan, group));
+    std::set<std::uint32_t> ended;
+    for (std::uint32_t group = 0; group < plan.groups.size(); ++group) {
+        if (has_step_ended(snapshot, plan, plan.groups[group])) {
+            ended.insert(group);
+        }
     }
     for (const model::Placement& placement : plan.placements) {
-        if (is_outdated || has_ended[placement.group] ||
+        if (is_outdated || ended.contains(placement.group) ||
             state::is_item_cancelled(array, placement.name_index)) {
             out.push_back(placement.number);
             continue;
