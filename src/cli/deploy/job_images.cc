@@ -383,8 +383,9 @@ Result<void> extract_image(
 
 Result<detect::DockerfileInfo> inspect_image(Api& api, const std::string& image) {
     NL_TRY(const Value config, or_empty_if_rejected(read_image_config(api, image)));
+    const Doc settings = Doc(config)["config"];
     detect::DockerfileInfo out;
-    for (const auto& [name, unused] : Doc(config)["config"]["ExposedPorts"].map()) {
+    for (const auto& [name, unused] : settings["ExposedPorts"].map()) {
         // Of several ports, the lowest is usually the one for plain HTTP.
         const std::int64_t port =
             parse_integer(expr::first_capture(name, R"(^(\d+)/tcp)")).value_or(0);
@@ -392,12 +393,12 @@ Result<detect::DockerfileInfo> inspect_image(Api& api, const std::string& image)
             out.port = port;
         }
     }
-    for (const Doc entry : Doc(config)["config"]["Env"].list()) {
+    for (const Doc entry : settings["Env"].list()) {
         const std::string text = entry.text();
         out.environment[text.substr(0, text.find('='))] = text.substr(text.find('=') + 1);
     }
-    out.working_directory = Doc(config)["config"]["WorkingDir"].text();
-    for (const auto& [path, unused] : Doc(config)["config"]["Volumes"].map()) {
+    out.working_directory = settings["WorkingDir"].text();
+    for (const auto& [path, unused] : settings["Volumes"].map()) {
         out.volumes.push_back(strings::clean_path("/" + path));
     }
     return out;
