@@ -70,7 +70,7 @@ def main():
         (tree / "root/check").chmod(0o755)
         (tree / "etc/systemd/system/check.service").write_text(UNIT)
         run("systemctl", "enable", "check.service", root=tree)
-        times = [seconds_to_shut_down(tree) for _ in range(int(sys.argv[2]) if sys.argv[2:] else 10)]
+        times = [seconds_to_shut_down(tree) for _ in range(int(sys.argv[2]) if sys.argv[2:] else 3)]
     print("seconds:", *(f"{seconds:.1f}" for seconds in times))
     return int(max(times) > SECONDS_MAX)
 

@@ -185,9 +185,10 @@ def test_43_memory_is_a_wall_and_its_end_is_told(agent):
 def test_43_a_fork_bomb_stays_in_its_box():
     with Cluster() as cluster:
         small = start_agent(cluster, 'plugin "exec" {\n  config {\n    pids_limit = 32\n  }\n}\n')
-        name = run(small, job("exec-bomb", "exec", sh("b() { b | b & }; b; sleep 2; echo survived"), kind="service"))
+        # The shell would exit if a later fork of its own failed.
+        name = run(small, job("exec-bomb", "exec", sh("b() { b | b & }; (b) & exec sleep 600"), kind="service"))
         alloc = running(small, name)
-        until("the limit to be hit", lambda: "fork" in output(small, alloc["ID"], "stderr").lower() or "survived" in output(small, alloc["ID"]))
+        until("the limit to be hit", lambda: "fork" in output(small, alloc["ID"], "stderr").lower())
         assert small.api().get("/v1/agent/health")["client"]["ok"]
         stop(small, name)
         nothing_left(small, alloc["ID"])
