@@ -156,7 +156,7 @@ Result<void> DiskTaskFiles::place_secrets(
                                                           : from_errno(path, errno);
     }
     // The task's previous start may have left a link here.
-    unlink(path.c_str());
+    const bool was_link = unlink(path.c_str()) == 0;
     NL_TRY_VOID(make_dir(path, 0700));
     struct stat at{};
     struct stat there{};
@@ -165,8 +165,11 @@ Result<void> DiskTaskFiles::place_secrets(
         return {};
     }
     // What lay here would stay on the disk, below the memory and out of sight.
-    NL_TRY_VOID(remove_below(path));
-    if (mount(memory.c_str(), path.c_str(), nullptr, MS_BIND | MS_REC, nullptr) != 0) {
+    NL_TRY_VOID(was_link ? Result<void>() : remove_below(path));
+    // The task's user may be running, and could put a link here at any moment.
+    const io::UniqueFd directory(::open(path.c_str(), O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    const std::string target = fmt::format("/proc/self/fd/{}", directory.get());
+    if (!directory || mount(memory.c_str(), target.c_str(), nullptr, MS_BIND | MS_REC, nullptr) != 0) {
         return from_errno(path, errno);
     }
     const std::scoped_lock lock(mutex_);
