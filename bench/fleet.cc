@@ -248,8 +248,7 @@ private:
     bool is_served_{false};
 };
 
-Fleet::Fleet(Options options)
-    : options_(std::move(options)), shared_(io::share_connections()), clients_(options_.nodes) {
+Fleet::Fleet(Options options) : options_(std::move(options)), clients_(options_.nodes) {
     for (std::size_t i = 0; i < options_.nodes; ++i) {
         nodes_.push_back(std::make_shared<FleetNode>(i, options_.tasks_each, totals_));
     }
@@ -264,9 +263,7 @@ Fleet::~Fleet() {
 void Fleet::start(std::size_t node) {
     cores().post([this, node] {
         clients_[node] = nodes_[node]->begin(
-            {.servers = options_.servers[node % options_.servers.size()],
-             .tls = {},
-             .shared = node < options_.connections ? nullptr : shared_}
+            {.servers = options_.servers[node % options_.servers.size()], .tls = {}}
         );
     });
 }

@@ -24,8 +24,6 @@ public:
 
     struct Options {
         std::size_t nodes{0};
-        /// The number of nodes with a dedicated connection. The others share a few.
-        std::size_t connections{0};
         /// Tasks that fit on one node.
         std::int64_t tasks_each{0};
         /// Lists of server addresses, assigned to nodes round-robin.
@@ -57,7 +55,6 @@ public:
 private:
     Options options_;
     Totals totals_;
-    std::shared_ptr<io::SharedConnections> shared_;
     std::vector<std::shared_ptr<FleetNode>> nodes_;
     /// An entry is null while the node's agent is stopped.
     std::vector<std::unique_ptr<io::NodeClient>> clients_;

@@ -29,8 +29,6 @@ namespace nl::bench {
 namespace {
 
 constexpr int kServers = 3;
-/// The file descriptors reserved for purposes other than node connections.
-constexpr std::int64_t kOtherFiles = 300;
 /// Nodes that start, or are restarted, at the same time.
 constexpr std::int64_t kStartingMax = 256;
 /// The number of equally sized racks.
@@ -76,25 +74,20 @@ double seconds_since(std::int64_t begin) {
     return static_cast<double>(monotonic_ns() - begin) / 1e9;
 }
 
-/// Returns how many nodes can have a dedicated connection. It raises this process's file limit; the
-/// servers are already running and must raise their own.
-std::int64_t connections_for(std::int64_t nodes) {
+/// Each node needs a descriptor. The servers are already running, and must raise their own limit.
+void raise_file_limit() {
     rlimit files{};
     getrlimit(RLIMIT_NOFILE, &files);
     files.rlim_cur = files.rlim_max;
     setrlimit(RLIMIT_NOFILE, &files);
-    const auto limit = static_cast<std::int64_t>(std::min<rlim_t>(files.rlim_max, 1 << 30));
-    return std::clamp<std::int64_t>(limit - kOtherFiles, 0, nodes);
 }
 
 /// Half of the nodes use the servers' equivalent second port, because Linux is slow to find an
 /// ephemeral port beyond about 14,000 connections to one destination.
 Fleet::Options plan_fleet(const Options& o, const Servers& servers) {
+    raise_file_limit();
     Fleet::Options plan{
-        .nodes = static_cast<std::size_t>(o.nodes),
-        .connections = static_cast<std::size_t>(connections_for(o.nodes)),
-        .tasks_each = o.allocations,
-        .servers = {{}, {}}
+        .nodes = static_cast<std::size_t>(o.nodes), .tasks_each = o.allocations, .servers = {{}, {}}
     };
     for (int i = 0; i < servers.count(); ++i) {
         plan.servers[0].push_back(fmt::format("127.0.0.1:{}", servers.rpc_port(i)));
@@ -223,13 +216,7 @@ private:
         if (!start_all([](std::size_t) {})) {
             return false;
         }
-        const std::int64_t own = connections_for(o_.nodes);
-        tell(
-            "connect",
-            before,
-            {{"own_connections", own}},
-            fmt::format("{} nodes, {} with a dedicated connection, registered", o_.nodes, own)
-        );
+        tell("connect", before, {}, fmt::format("{} nodes registered", o_.nodes));
         return true;
     }
 
